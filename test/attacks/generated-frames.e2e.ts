@@ -92,6 +92,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Servers.admit': { peer: 'generated' },
     'Servers.remove': { peer: 'generated' },
     'Servers.drain': { peer: 'generated', draining: true },
+    'Servers.allowPrivate': { peer: 'generated', isAllowed: true },
+    'Ipfs.publish': { cid: 'bafkqaaa' },
     'Servers.transfer': { to: id },
     'Servers.status': null,
     'Servers.rebalance': null,

@@ -4,12 +4,16 @@ import type { AbortOptions } from '@quorate/base'
 import type {
   DrainProgress,
   MultiaddrString,
+  NoPrivate,
   PeerIdString,
   PeerInfo,
   RaftPeer,
   RebalanceProgress,
   StoringCopies
 } from '@quorate/client/api'
+
+/** The IPFS node of a member. `old-release` is any node of a peer that knows no private content. */
+export type NodeKind = 'embedded' | 'kubo' | 'old-release'
 
 /** One member of the cluster, as this node sees it. */
 export interface Member {
@@ -34,6 +38,15 @@ export interface Member {
    * choice because such a member could lie about having a copy.
    */
   readonly storing?: StoringCopies | undefined
+  /** Undefined until a server has heard from the member. It stays known while the member is down. */
+  readonly node?: NodeKind | undefined
+  /** Why the member gets no private content. It is never set while the cluster is below the feature level for that. */
+  readonly noPrivate?: NoPrivate | undefined
+  /**
+   * True if a private pin for every peer is not meant for this member. That follows from `noPrivate`, except that
+   * members with Kubo keep what they have while no member can take it over.
+   */
+  readonly skipsPrivate?: boolean | undefined
 }
 
 export interface AdmissionRequest {
@@ -76,6 +89,8 @@ export interface Servers {
    * allocated no new pins.
    */
   drain(peer: PeerIdString, draining: boolean, options?: AbortOptions): Promise<void>
+  /** Sets whether a storing member may hold private content. */
+  allowPrivate(peer: PeerIdString, isAllowed: boolean, options?: AbortOptions): Promise<void>
   /** Yields the consensus status of each server, sorted by ID. `error` is set for a server that does not respond. */
   status(options?: AbortOptions): AsyncIterable<RaftPeer>
   /**
@@ -108,6 +123,8 @@ export interface PeersApi {
   drain(peer: PeerIdString, options?: AbortOptions): AsyncIterable<DrainProgress>
   /** Allows pins to be allocated to a drained peer again. */
   undrain(peer: PeerIdString, options?: AbortOptions): Promise<void>
+  /** Sets whether a storing member may hold private content. */
+  allowPrivate(peer: PeerIdString, isAllowed: boolean, options?: AbortOptions): Promise<void>
   /**
    * Moves pins from fuller disks to emptier ones. It stops if the caller disconnects, and a later call continues the
    * work.

@@ -1,6 +1,7 @@
 /** The JSON formats that describe this node, the other nodes that gossip knows, and the datacenters. */
 
 import type { Codec } from './json.ts'
+import type { NoPrivate } from './privacy.ts'
 import * as s from './shape.ts'
 import type { StoringCopies } from './types.ts'
 
@@ -21,7 +22,9 @@ const groupMember = {
   datacenter: s.text,
   tags: s.map(s.text),
   /** Set only for a storing member. It says whether the member's copies count towards a pin's minimum. */
-  storing: s.optional(s.oneOf<StoringCopies>(['counted', 'uncounted']))
+  storing: s.optional(s.oneOf<StoringCopies>(['counted', 'uncounted'])),
+  /** Set only for a member that gets no private content, and says why. */
+  noPrivate: s.optional(s.oneOf<NoPrivate>(['kubo', 'storing', 'old-release']))
 }
 /** One node that gossip knows, as seen by the responding node. */
 export interface GroupMember extends s.Shape<typeof groupMember> {}

@@ -6,6 +6,12 @@ import { resemblesTreePin } from './tree-mark.ts'
 
 type Described = Pick<Pin, 'cid' | 'name' | 'metadata' | 'private'>
 
+/**
+ * Why a member gets no private content: its IPFS node is a Kubo, it is a storing member that no admin has allowed to
+ * hold private content, or it runs a release that gives all its blocks to strangers.
+ */
+export type NoPrivate = 'kubo' | 'storing' | 'old-release'
+
 /** Every ID of a share begins with this, so other CIDs need not be decoded. */
 const INLINE_CBOR = 'bafyqa'
 

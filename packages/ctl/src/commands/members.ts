@@ -26,7 +26,8 @@ const detailedRow = (member: GroupMember): string[] => {
     dc: member.datacenter,
     id: member.id,
     role: member.role,
-    ...(member.storing && { storing: member.storing })
+    ...(member.storing && { storing: member.storing }),
+    ...(member.noPrivate && { no_private: member.noPrivate })
   }
   const text = Object.entries(tags)
     .map(([key, value]) => `${key}=${value}`)

@@ -13,6 +13,7 @@ import {
   raftPeerCodec,
   rebalanceProgressCodec
 } from '@quorate/client'
+import { routes } from '@quorate/client/api'
 import { type CommandEntry, lazy } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
 import { CtlError } from '../io.ts'
@@ -101,6 +102,18 @@ export const commands: readonly CommandEntry[] = [
         ({ token, expireAtMs }) =>
           `Run this on the new machine before ${formatTime(expireAtMs)}. It works once:\n\n  quorate-service join ${token}\n${note}`
       )
+    }
+  },
+  {
+    name: 'peers allow-private',
+    describe: 'Let a storing member hold private content',
+    examples: ['peers allow-private friend', 'peers allow-private --undo friend'],
+    options: { undo: { type: 'boolean', describe: 'Move private content away from the member again' } },
+    operands: { usage: '<peer ID or name>', min: 1, max: 1 },
+    run: async (args, context) => {
+      const peer = await findPeer(context, args.operands[0] ?? '')
+      const route = args.flag('undo') ? routes.peerForbidPrivate : routes.peerAllowPrivate
+      await context.client.call(route, { params: { peer }, signal: context.signal })
     }
   },
   // Used before a member is removed or taken down for maintenance.

@@ -55,6 +55,18 @@ export const peerRoutes = {
     answer: nothing,
     meaning: 'Cancels the draining of a peer, so that pins can be allocated to the peer again.'
   }),
+  peerAllowPrivate: route('POST', '/peers/:peer/private', {
+    role: 'admin',
+    params: peerParams,
+    answer: nothing,
+    meaning: 'Allows a [storing member](../secure/storing-members.md) to hold private content, which it can then read.'
+  }),
+  peerForbidPrivate: route('DELETE', '/peers/:peer/private', {
+    role: 'admin',
+    params: peerParams,
+    answer: nothing,
+    meaning: 'Stops giving private content to a storing member, and moves its private copies to other members.'
+  }),
   peersRebalance: route('POST', '/peers/rebalance', {
     role: 'admin',
     answer: streamOf(rebalanceProgressCodec),

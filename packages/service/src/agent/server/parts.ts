@@ -24,6 +24,7 @@ import { type Group, writeMembership } from '../../node/data-folder/group-file.t
 import { isMigrated } from '../../node/data-folder/migration-file.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { Candidates } from '../../pins/allocation/candidates.ts'
+import { barredIn } from '../../pins/holders.ts'
 import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
@@ -65,7 +66,8 @@ export async function openServerParts(
       members: () => members?.holders() ?? NO_PEERS,
       connected: () => network.connected(),
       isAlive,
-      rightsOf: (peer) => network.trust.rightsOf(peer)
+      rightsOf: (peer) => network.trust.rightsOf(peer),
+      barred: () => (members === undefined ? undefined : barredIn(members))
     },
     config.allocator.balanced.allocateBy
   )
@@ -132,6 +134,7 @@ export async function openServerParts(
       trash,
       trashPages: (options) => state.trashPages(options),
       foundingId: () => server.founding.known()?.id,
+      onPing: (peer, value) => server.members.notePing(peer, value),
       monitor,
       report: async (metric) => ({
         alerts: alerts.list(),

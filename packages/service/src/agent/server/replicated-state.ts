@@ -22,6 +22,7 @@ import { Admissions, rightsInState } from '../../cluster/members/admissions.ts'
 import { answerNonMembers } from '../../cluster/members/introductions.ts'
 import { MembershipWatch, type Recovery } from '../../cluster/members/membership-watch.ts'
 import { PeerRecordPublisher } from '../../cluster/members/peer-record.ts'
+import { commitPrivateAllowed, recordNodes } from '../../cluster/members/private-rights.ts'
 import { RaftMembers } from '../../cluster/members/raft-members.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
@@ -34,10 +35,12 @@ import { VisibilitySurvey, type VisibilitySurveyComponents } from '../../pins/co
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
 import { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
 import { ShardClaims, type ShardClaimsComponents } from '../../pins/shards/shard-claims.ts'
+import { PRIVACY_LEVEL } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import { ChangeFeed } from '../../state/pins/change-feed.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
 import type { RoleEnd } from '../role.ts'
+import { nodeKindOf } from '../shared/components.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
 import { pendingImports } from './pending-imports.ts'
@@ -122,10 +125,10 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const privacySwitch = parts.use(new PrivacySwitch({ ...core, servers, logger: logger('cluster') }))
   const slackMs = (): number => consensus.slackMs()
   const survey = new VisibilitySurvey({ id, members, rpc: network.rpc, connector: init.connector, slackMs })
-  const privacy = new PinPrivacy({ state, survey, privacySwitch })
+  const privacy = new PinPrivacy({ state, survey, members, privacySwitch })
   const fences = createFences(state, consensus)
   const pins = new LocalPins(
-    { consensus, state, shards, changes, allocate: init.allocate, mayImport, fences, privacy },
+    { consensus, state, shards, changes, allocate: init.allocate, members, mayImport, fences, privacy },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
   const readiness = new Readiness(
@@ -233,10 +236,13 @@ function startMembers(
       consensus,
       records: () => state.peerRecords.list(),
       connected: () => network.connected(),
-      gossiped: () => init.agent.members()
+      gossiped: () => init.agent.members(),
+      hasPrivacy: () => state.policy() !== undefined
     },
-    { id, peername: config.cluster.peername }
+    { id, peername: config.cluster.peername, node: nodeKindOf(config) }
   )
+  const isLeader = (): boolean => raft.status().role === 'leader'
+  parts.use(recordNodes({ members, state, consensus, isLeader, logger: logger('cluster') }))
   // Messages get the names of peers from the state, because after a restart gossip does not know the members that are
   // down.
   parts.defer(knowNames(() => state.peerRecords.list().map(({ peerId, peername }) => ({ id: peerId, name: peername }))))
@@ -256,8 +262,12 @@ function startMembers(
   // after `state import`. The secret is unchanged, so former storing members still know it.
   if (configuresInviteOnly(config.cluster) || (trust.isInviteOnly() && group.joined === undefined))
     parts.defer(admissions.recordSetting())
-  const servers = new Leadership(
-    { raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) },
+  const allowPrivate: Leadership['allowPrivate'] = async (peer, isAllowed, call = {}) => {
+    await servers.requireLevel(PRIVACY_LEVEL, 'no member can be allowed to hold private content', call)
+    await commitPrivateAllowed(consensus, peer, isAllowed, call)
+  }
+  const servers: Leadership = new Leadership(
+    { raft, rpc, consensus, peernameOf, allowPrivate, admit: (...call) => admissions.admit(...call) },
     id
   )
   return { members, servers }

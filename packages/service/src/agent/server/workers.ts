@@ -81,7 +81,7 @@ export function createReplacements(
       if (pin?.type !== 'pin') return pin !== undefined
       // The pin's mode is checked at a holder, because a peer that has not seen the change yet reports an earlier
       // direct pin of the same CID as pinned.
-      for (const { id } of members.list().filter(({ id, status }) => status === 'alive' && concerns(pin, id)))
+      for (const { id } of members.list().filter((member) => member.status === 'alive' && concerns(pin, member)))
         if ((await pinnedAt(id, [pin], call).catch(() => []))[0] === true) return true
       return false
     },

@@ -28,6 +28,9 @@ export const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>
 /** Time to live of the metrics that a peer sends at each ping interval. A value survives one missed ping. */
 export const metricTtlMs = ({ cluster }: ServiceConfig): number => 2 * cluster.monitorPingIntervalMs
 
+export const nodeKindOf = ({ ipfsConnector }: ServiceConfig) =>
+  ipfsConnector.kind === 'embedded' ? 'embedded' : 'kubo'
+
 /** What the shared parts need from the open node. */
 export interface PeerComponents {
   readonly config: ServiceConfig
@@ -55,6 +58,8 @@ export interface RoleComponents
   readonly holdsPins: boolean
   /** Direct access to the replicated pinset. Not provided by a client. */
   readonly pinset?: ReplicatedPinset | undefined
+  /** Called with the value of each `ping` metric that arrives. Not provided by a client. */
+  readonly onPing?: (peer: PeerIdString, value: string) => void
   readonly monitor: MetricStore
   readonly report: ClusterHealth['report']
   /** Informers in addition to the ones that every peer has. */

@@ -13,7 +13,7 @@ import { createServicesInformer } from '../../cluster/monitor/informers/services
 import { createTagsInformer } from '../../cluster/monitor/informers/tags.ts'
 import { limitStoringMetric } from '../../cluster/monitor/storing-metrics.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
-import { metricTtlMs, type PeerComponents, type RoleComponents, storingIn } from './components.ts'
+import { metricTtlMs, nodeKindOf, type PeerComponents, type RoleComponents, storingIn } from './components.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
@@ -34,7 +34,12 @@ export function createExchange(
   const ttlMs = metricTtlMs(config)
   const connected = () => network.connected()
   const informers = [
-    createPingInformer({ peername: config.cluster.peername, ipfsId: () => swarm.id(), ttlMs }),
+    createPingInformer({
+      peername: config.cluster.peername,
+      node: nodeKindOf(config),
+      ipfsId: () => swarm.id(),
+      ttlMs
+    }),
     createServicesInformer(registry, ttlMs),
     createPinProblemsInformer({ failedPinCount: () => tracker.failedPinCount(), missingCopiesCount }, ttlMs),
     ...(section.kind === 'embedded' && section.network === 'public'
@@ -62,6 +67,7 @@ export function createExchange(
         // The metric is dropped but reported as stored. After a refusal, the sender would send all its metrics again.
         if (metric === undefined) return true
         const isStored = monitor.put(peer, metric, ttlMs)
+        if (metric.name === 'ping') sources.onPing?.(peer, metric.value)
         noteMetric(swarm, peer, metric, isStoring)
         return isStored
       }

@@ -12,6 +12,8 @@ import type { OpenFeatures } from '../../features/feature.ts'
 import { noteLeases } from '../../node/data-folder/markers.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { sizesAt } from '../../pins/copies/ask.ts'
+import { answerPublish, createBeforeFetch } from '../../pins/copies/barred-holders.ts'
+import { memberIn } from '../../pins/holders.ts'
 import {
   type CopiesConfirmedComponents,
   reasonToAwaitCheck,
@@ -49,11 +51,12 @@ export function createHolder(
     isConfirmed = true
   }
   const folders = folderLayout(config.folder)
+  const member = () => memberIn(members, id)
   const { lookUp } = trash
   const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
   const sizeOf: CopiesConfirmedComponents['sizeOf'] = async (pin, options) => {
     const roots = [{ cid: pin.cid, mode: pin.mode }]
-    for (const peer of stayingPeers(members, id).filter((peer) => concerns(pin, peer))) {
+    for (const peer of stayingPeers(members, id).filter((peer) => concerns(pin, memberIn(members, peer)))) {
       const [bytes] = await sizesAt({ id, rpc, connector }, peer, roots, options).catch(() => [])
       if (bytes !== undefined) return bytes
     }
@@ -67,7 +70,7 @@ export function createHolder(
   ): Promise<string | Retention | undefined> =>
     hooks.pausedFor() ??
     (await reasonToKeep(
-      { ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked, sizeOf, versions: tracker.versions },
+      { ...calls, id, member, holdsPins, lookUp, caughtUp, storingOf, unchecked, sizeOf, versions: tracker.versions },
       cid,
       signal,
       removed
@@ -80,6 +83,7 @@ export function createHolder(
   connector.embedded?.setEmbedder({
     missingPins: createWantedPins({
       id,
+      member,
       clusterId,
       holdsPins,
       folders,
@@ -104,6 +108,14 @@ export function createHolder(
   const tracker: LocalPinTracker = new LocalPinTracker(
     {
       peerId: id,
+      member,
+      beforeFetch: createBeforeFetch({
+        id,
+        members,
+        rpc,
+        connector,
+        hasTrees: () => tracker.versions.list().length > 0
+      }),
       peername: () => config.cluster.peername,
       connector,
       pinset: sources.ownPins,
@@ -143,6 +155,7 @@ export function createHolder(
       unpinTimeoutMs: config.ipfsConnector.unpinTimeoutMs
     }
   )
+  answerPublish({ rpc, pins, connector })
   rpc.handle(rpcMethods.tracker.releaseKept, async (_request, { signal }) => {
     await pins.refresh('linearizable', { signal })
     await tracker.releaseKept()

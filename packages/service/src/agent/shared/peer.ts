@@ -16,6 +16,7 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../features/feature.ts'
 import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
+import { memberIn } from '../../pins/holders.ts'
 import { heldPins } from '../../pins/tracker/held-pins.ts'
 import type { PeerComponents, RoleComponents } from './components.ts'
 import { metricTtlMs } from './components.ts'
@@ -121,7 +122,12 @@ export async function createPeer(
       }
       await tracker.start()
       parts.defer(() => tracker.stop())
-      const measuring = holdsPins && connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
+      const measuring =
+        holdsPins &&
+        connector.kubo?.measurePins?.(
+          folders.sizes,
+          heldPins(sources.ownPins, () => memberIn(sources.members, id))
+        )
       if (measuring) {
         parts.use(workers.run(measuring))
         parts.defer(pins.follow(({ type }) => type === 'restored' && measuring.rescan()))

@@ -6,10 +6,11 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector, RepoGcOptions, RepoStat } from '@quorate/ipfs'
-import type { KeptLookUp, Pins, PinTracker } from '@quorate/ports'
+import type { KeptLookUp, Members, Pins, PinTracker } from '@quorate/ports'
 import type { CallOptions } from '../../cluster/rpc/method.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { memberIn } from '../../pins/holders.ts'
 import { latestRoot } from '../../pins/placement/latest-root.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
@@ -35,6 +36,7 @@ const REMOVALS_TIMEOUT_MS = 30_000
 const UNPINS: ReadonlySet<TrackerStatus> = new Set(['unpin_queued', 'unpinning', 'unpin_error'])
 
 export interface HoldersComponents {
+  readonly members: Members
   readonly pins: Pick<Pins, 'allFollowed'>
   readonly tracker: Pick<PinTracker, 'statusPages'>
   readonly connector: IpfsConnector
@@ -82,7 +84,7 @@ export class Holders {
       for (const { record } of page) {
         // A holder of a busy tree always has old versions to remove. They are not copies that have moved away.
         const latest = await this.latestRoot(decodePin(record).pin, call)
-        if (latest === undefined || !concerns(latest, peer)) count++
+        if (latest === undefined || !concerns(latest, memberIn(this.#parts.members, peer))) count++
       }
     return count
   }

@@ -4,12 +4,13 @@
  */
 
 import { type AbortOptions, errorCode, retry } from '@quorate/base'
-import { ApiError, type PeerIdString, type RebalanceProgress } from '@quorate/client/api'
+import { ApiError, isPrivate, type PeerIdString, type RebalanceProgress } from '@quorate/client/api'
 import type { Members, PeersApi, Pins, Servers } from '@quorate/ports'
 import type { PeerDirectory } from '../../cluster/members/peer-directory.ts'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { barredIn } from '../../pins/holders.ts'
 import { watchDrain } from '../../pins/placement/drain.ts'
 import type { HandOver } from '../../pins/placement/hand-over.ts'
 import { type RebalanceComponents, rebalance } from '../../pins/placement/rebalance.ts'
@@ -96,6 +97,10 @@ export function peerOperations(components: PeerOperationsComponents, init: PeerO
       refuseIfReadOnly()
       await servers.drain(peer, false, options)
     },
+    async allowPrivate(peer, isAllowed, options = {}) {
+      refuseIfReadOnly()
+      await servers.allowPrivate(peer, isAllowed, options)
+    },
     async *rebalance(options = {}) {
       refuseIfReadOnly()
       refuseWhilePaused('rebalance')
@@ -181,6 +186,7 @@ async function* evenOut(
             return { peer, usedBytes: repoSizeBytes, totalBytes: storageMaxBytes }
           })
         ),
+      mayHold: (peer, pin) => !barredIn(members).has(peer) || !isPrivate(pin),
       latestRoot: (pin, call) => holders.latestRoot(pin, call),
       sizesAt: (peer, cids, call) => holders.pinSizes(peer, cids, call),
       keptCopies: async (call) => {

@@ -110,7 +110,9 @@ export class SizeOperations implements SizesApi {
     const storing = this.#storing()
     const rows = pins.map((pin) => ({
       sized: { pin, bytes: undefined } as SizedPin,
-      sources: holders.values().filter(({ id }) => !failed.has(id) && isSourceOf(pin, id, storing)),
+      sources: holders
+        .values()
+        .filter((one) => !failed.has(one.id) && concerns(pin, one) && isSourceOf(pin, one.id, storing)),
       answers: 0
     }))
     for (;;) {

@@ -51,6 +51,7 @@ export interface LeadershipComponents {
   /** The name of a member; empty if it is not known. */
   readonly peernameOf: (peer: PeerIdString) => string
   readonly admit: Servers['admit']
+  readonly allowPrivate: Servers['allowPrivate']
 }
 
 export class Leadership implements Servers {
@@ -73,6 +74,10 @@ export class Leadership implements Servers {
 
   admit(request: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
     return this.#parts.admit(request, options)
+  }
+
+  allowPrivate(peer: PeerIdString, isAllowed: boolean, options: AbortOptions = {}): Promise<void> {
+    return this.#parts.allowPrivate(peer, isAllowed, options)
   }
 
   drain(peer: PeerIdString, draining: boolean, options: AbortOptions = {}): Promise<void> {

@@ -8,8 +8,10 @@
 
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { DEFAULT_DATACENTER } from '@quorate/config'
-import type { Member, Members } from '@quorate/ports'
+import type { Member, Members, NodeKind } from '@quorate/ports'
 import type { PeerRecord } from '../../state/access/peer-record.ts'
+import { parsePing } from '../monitor/informers/ping.ts'
+import { withPrivateRights } from './private-rights.ts'
 
 export interface RaftMembersComponents {
   /**
@@ -23,6 +25,8 @@ export interface RaftMembersComponents {
   readonly connected: () => ReadonlySet<PeerIdString>
   /** Returns the nodes that gossip knows. A change gives a new array. */
   readonly gossiped: () => readonly GroupMember[]
+  /** Whether the cluster tells private content from public content. @default false */
+  readonly hasPrivacy?: () => boolean
 }
 
 /** The cached member IDs. They are valid until the servers or the records change. */
@@ -36,14 +40,16 @@ interface KnownMembers {
 
 export class RaftMembers implements Members {
   readonly #parts: RaftMembersComponents
-  readonly #self: { readonly id: PeerIdString; readonly peername: string }
+  readonly #self: Pick<Member, 'id' | 'peername' | 'node'>
+  /** The IPFS nodes according to the latest pings, which are newer than the records. */
+  readonly #nodes = new Map<PeerIdString, NodeKind>()
   /** The IDs are cached, because every write needs them. */
   #known: KnownMembers | undefined
   /** The list is cached with the objects from which it was made, because many periodic checks read it. */
-  #listed: { readonly sources: readonly object[]; readonly members: readonly Member[] } | undefined
+  #listed: { readonly sources: readonly unknown[]; readonly members: readonly Member[] } | undefined
 
   /** @param self - this node. Its current name may differ from the name in the replicated state */
-  constructor(components: RaftMembersComponents, self: { readonly id: PeerIdString; readonly peername: string }) {
+  constructor(components: RaftMembersComponents, self: Pick<Member, 'id' | 'peername' | 'node'>) {
     this.#parts = components
     this.#self = self
   }
@@ -62,10 +68,18 @@ export class RaftMembers implements Members {
   }
 
   list(): readonly Member[] {
-    const sources = [this.#current(), this.#parts.connected(), this.#parts.gossiped()]
+    const sources = [this.#current(), this.#parts.connected(), this.#parts.gossiped(), this.#parts.hasPrivacy?.()]
     if (this.#listed?.sources.every((source, at) => source === sources[at]) !== true)
       this.#listed = { sources, members: this.#makeList() }
     return this.#listed.members
+  }
+
+  /** Learns from a member's `ping` metric which IPFS node it has. */
+  notePing(peer: PeerIdString, value: string): void {
+    const node = parsePing(value)?.node ?? 'old-release'
+    if (this.#nodes.get(peer) === node || !this.ids().includes(peer)) return
+    this.#nodes.set(peer, node)
+    this.#listed = undefined
   }
 
   #makeList(): readonly Member[] {
@@ -73,10 +87,12 @@ export class RaftMembers implements Members {
     const connected = this.#parts.connected()
     const servers = new Set(this.servers())
     const gossiped = new Map(this.#parts.gossiped().map((member) => [member.id, member]))
-    return this.ids().map((id) => {
+    for (const id of this.#nodes.keys()) if (!this.ids().includes(id)) this.#nodes.delete(id)
+    const members = this.ids().map((id): Member => {
       const record = records.get(id)
       const self = id === this.#self.id
       const storing = record?.storing
+      const node = self ? this.#self.node : (this.#nodes.get(id) ?? record?.node)
       // Gossip is ignored for a storing member. Such a member does not gossip, but may still be listed from an earlier
       // membership.
       const known = storing === undefined ? gossiped.get(id) : undefined
@@ -90,9 +106,11 @@ export class RaftMembers implements Members {
         status: self ? 'alive' : statusOf(known?.status, connected.has(id)),
         draining: record?.draining === true,
         holdsPins: record?.holdsPins !== false,
-        ...(storing && { storing })
+        ...(storing && { storing }),
+        ...(node && { node })
       }
     })
+    return this.#parts.hasPrivacy?.() === true ? withPrivateRights(members, records) : members
   }
 
   #current(): KnownMembers {

@@ -19,7 +19,11 @@ export function withStoringMembers(
   const storing = members.filter((member) => member.storing !== undefined)
   const added = storing.some(({ id }) => id === self) ? members : storing
   const ids = new Set(added.map(({ id }) => id))
-  return [...gossiped.filter(({ id }) => !ids.has(id)), ...added.map(asGroupMember)]
+  const reasons = new Map(members.map(({ id, noPrivate }) => [id, noPrivate]))
+  return [...gossiped.filter(({ id }) => !ids.has(id)), ...added.map(asGroupMember)].map((member) => {
+    const noPrivate = reasons.get(member.id)
+    return noPrivate === undefined ? member : { ...member, noPrivate }
+  })
 }
 
 function asGroupMember(member: Member): GroupMember {

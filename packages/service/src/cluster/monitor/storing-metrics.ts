@@ -52,5 +52,10 @@ function withOneNode(value: string): string {
     return last?.name === 'p2p' && last.value === ipfsId && address.endsWith(`/p2p/${ipfsId}`)
   }
   const ipfsAddresses = (ping?.ipfsAddresses ?? []).filter((address) => orUndefined(() => isOwn(address)))
-  return formatPing({ peername: ping?.peername ?? '', ipfsId, ipfsAddresses: ipfsAddresses.slice(0, MAX_ADDRESSES) })
+  return formatPing({
+    peername: ping?.peername ?? '',
+    node: ping?.node,
+    ipfsId,
+    ipfsAddresses: ipfsAddresses.slice(0, MAX_ADDRESSES)
+  })
 }

@@ -45,6 +45,7 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     tracker.status,
     tracker.check,
     monitor.push,
+    ipfs.publish,
     erasures.listed
   )
 }

@@ -188,6 +188,7 @@ export const clientMethods = {
     admit: value('Servers.admit', 'admit a peer', [admission], {}, nothing),
     remove: value('Servers.remove', 'remove a peer', [{ peer }], {}, nothing),
     drain: value('Servers.drain', 'drain a peer', [{ peer }, { draining: z.boolean() }], {}, nothing),
+    allowPrivate: value('Servers.allowPrivate', 'change a member', [{ peer }, { isAllowed: z.boolean() }], {}, nothing),
     transfer: value('Servers.transfer', 'hand leadership over', [{ to: peer.optional() }], {}, { leader: peer }),
     status: rows('Servers.status', 'read the status of the servers', [], {}, raftPeer, { timeoutMs: 10_000 })
   },

@@ -341,6 +341,8 @@ export const rpcMethods = {
       { cids: z.array(encoded).max(MAX_CIDS), onlyPublic: z.boolean().optional() },
       z.tuple([count, encoded])
     ),
+    /** Makes the blocks of a public pin public, if the called peer holds them only privately. */
+    publish: unary('Ipfs.publish', 'member', { cid }, nothing),
     /** Says how the called peer's IPFS node holds each block. The list is empty if the node is a Kubo. */
     visibility: unary(
       'Ipfs.visibility',

@@ -315,6 +315,9 @@ const memberState = member.extend({
   draining: z.boolean(),
   holdsPins: z.boolean(),
   storing: storingCopies.optional(),
+  node: z.enum(['embedded', 'kubo', 'old-release']).optional(),
+  noPrivate: z.enum(['kubo', 'storing', 'old-release']).optional(),
+  skipsPrivate: z.boolean().optional(),
   ipfsAddresses: multiaddrs,
   /**
    * The entries of `ipfsAddresses` that belong to other datacenters. `farReaders` lists the IPFS nodes of other

@@ -23,7 +23,7 @@ import { awaitedStatus, type StatusAsker } from '../../pins/copies/ask.ts'
 import { type AwaitCopiesInit, awaitCopies, awaitCopy } from '../../pins/copies/await-copies.ts'
 import type { CheckQuery, CopyCalls } from '../../pins/copies/checked-copy.ts'
 import { repairCopy } from '../../pins/copies/repair-copies.ts'
-import { countedHolders, holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
+import { countedHolders, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { PARTS_UNTIL } from '../../state/pins/marks.ts'
 import { type LeaseComponents, type LeasedCopies, leaseCopies } from './leases.ts'
@@ -96,7 +96,7 @@ export class Copies {
       const replicationFactorMin = Math.min(leastCopies(pin, members), maxCopies)
       return await this.plan({ ...options, replicationFactorMin, replicationFactorMax: maxCopies }, call)
     }
-    const holders = holdersOf(pin, holderIds(members))
+    const holders = holdersOf(pin, members)
     const others = holders.filter((peer) => peer !== this.#self)
     return {
       holders,
@@ -308,7 +308,7 @@ export class Copies {
 
   async #repair(pin: Pin, sinceMs: number, call: AbortOptions): Promise<Shortfall | undefined> {
     const { members } = this.#components
-    const holders = holdersOf(pin, holderIds(members))
+    const holders = holdersOf(pin, members)
     // Skip the holders that are down, because `wait` reports them.
     const alive = members.list().flatMap(({ id, status }) => (status === 'alive' && holders.includes(id) ? [id] : []))
     const damaged = await this.#repairAt(alive, { cid: pin.cid, mode: pin.mode, reason: 'upload', sinceMs }, call)

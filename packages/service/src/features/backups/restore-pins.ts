@@ -209,7 +209,7 @@ async function chooseReceivers(
   } else {
     // The blocks are pushed to the holders of existing pins, because a holder that has failed to find a block retries
     // only after a pause.
-    const holders = new Set(existing.flatMap((pin) => (pin === undefined ? [] : holdersOf(pin, all))))
+    const holders = new Set(existing.flatMap((pin) => (pin === undefined ? [] : holdersOf(pin, members))))
     if (holders.size <= FEW_PEERS) peers = [...holders]
   }
   return peers.flatMap((peer) => (peer === id ? undefined : ipfsNodeOf(peer)) ?? [])

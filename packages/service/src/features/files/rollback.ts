@@ -10,7 +10,7 @@ import { codeOf } from '@quorate/http'
 import type { RollbackOptions } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { awaitedStatus } from '../../pins/copies/ask.ts'
-import { holderIds, holdersOf } from '../../pins/holders.ts'
+import { holdersOf } from '../../pins/holders.ts'
 import type { LastVersion } from '../../pins/tracker/operation-store.ts'
 import { lineageFor } from '../../state/pins/marks.ts'
 import type { PeerParts } from '../feature.ts'
@@ -233,7 +233,7 @@ export class Rollbacks {
     if (kept === undefined) return undefined
     const pin = await pins.get(root)
     if (pin === undefined) return undefined
-    const holders = holdersOf(pin, holderIds(members))
+    const holders = holdersOf(pin, members)
     const statusOf = awaitedStatus(this.#parts, root)
     const asked = await Promise.all(
       members.list().map(async (member) => {

@@ -27,7 +27,7 @@ import type {
   TreeUploadOptions,
   TreeVersion
 } from '@quorate/ports'
-import { holderIds, holdersOf } from '../../pins/holders.ts'
+import { holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
@@ -110,7 +110,7 @@ export class TreeFiles implements FilesApi {
     const pin = await pins.get(record.root)
     // If the root has been replaced meanwhile, its pin is gone. The holders of the next version are then the best
     // answer.
-    const all = pin ? holdersOf(pin, holderIds(members)) : (await link.plan(tree, call)).holders
+    const all = pin ? holdersOf(pin, members) : (await link.plan(tree, call)).holders
     if (tree !== '') {
       // Further holders would reveal that somebody else has pinned the same CID.
       return { ...record, holders: record.replicationFactorMax < 0 ? all : all.slice(0, record.replicationFactorMax) }
@@ -344,7 +344,7 @@ export class TreeFiles implements FilesApi {
       members.list().some(({ id, status }) => id === peer && status === 'alive')
     const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
       const pin = await pins.get(top)
-      const holders = pin === undefined ? [] : holdersOf(pin, holderIds(members))
+      const holders = pin === undefined ? [] : holdersOf(pin, members)
       const search = { current, version: current, holders }
       return await findLostEverywhere({ ...this.#parts, isAlive }, search, new Set(), signal)
     }

@@ -8,7 +8,7 @@ import type { CidString, PeerIdString } from '@quorate/client/api'
 import type { LinkCounts } from '@quorate/ipfs'
 import type { OwnerClaims } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import { holderIds, holdersOf } from '../../pins/holders.ts'
+import { holdersOf } from '../../pins/holders.ts'
 import type { PeerParts } from '../feature.ts'
 import { MAX_COUNTED_NODES, ownerMethods } from './calls.ts'
 
@@ -89,7 +89,7 @@ export function connectBaseCounts(
     const own = await BaseCounts.open(root, [async (nodes) => connector.embedded?.linkCounts?.(root, nodes, call)])
     const pin = own === undefined ? await pins.get(root) : undefined
     if (pin === undefined) return own
-    const holders = holdersOf(pin, holderIds(members))
+    const holders = holdersOf(pin, members)
     const at =
       (peer: PeerIdString): Ask =>
       async (nodes) =>

@@ -14,8 +14,9 @@
  * storing member, unless the user asks otherwise (`chooseWithStoring`).
  */
 
-import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
+import { type NoPrivate, NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { PRIVATE_REMEDY, WHY_NO_PRIVATE } from '../holders.ts'
 import { balancedOrder, type Candidate, compareNumbers } from './balanced-order.ts'
 
 /** Maximum number of peers that an error message lists. */
@@ -34,6 +35,8 @@ export interface AllocationInput {
   readonly userAllocations: readonly PeerIdString[]
   /** Peers that must not hold the pin. */
   readonly excluded?: ReadonlySet<PeerIdString> | undefined
+  /** For a private pin, the members that must not get a new copy. They do not count towards the minimum. */
+  readonly barred?: ReadonlyMap<PeerIdString, NoPrivate> | undefined
   /**
    * The minimum replication factor that the pin really has. Some calls pass a lower `replicationFactorMin`, so that the
    * allocation succeeds with however many peers are available. Those calls must set this field.
@@ -59,6 +62,16 @@ export type AllocationResult =
  * order of `candidates` and `current`.
  */
 export function chooseAllocations(input: AllocationInput): AllocationResult {
+  const { barred, excluded = new Set(), current, replicationFactorMax: max } = input
+  if (barred === undefined || barred.size === 0 || max < 0) return chooseAllowed(input)
+  const result = chooseAllowed({ ...input, excluded: new Set([...excluded, ...barred.keys()]) })
+  if (!result.ok) return result
+  // A barred holder keeps its copy as long as no other peer can replace it.
+  const unreplaced = current.filter((peer) => barred.has(peer) && !excluded.has(peer))
+  return { ok: true, allocations: [...result.allocations, ...unreplaced].slice(0, max) }
+}
+
+function chooseAllowed(input: AllocationInput): AllocationResult {
   const { replicationFactorMin: min, replicationFactorMax: max, excluded, userAllocations } = input
   if (min < 0 && max < 0) return { ok: true, allocations: [] }
   const allowed = excluded === undefined ? input.candidates : input.candidates.filter(({ peer }) => !excluded.has(peer))
@@ -139,12 +152,13 @@ function chooseWithStoring(
 
 /** Explains, for each candidate that is not in `usable`, why it cannot hold the pin. */
 function whyNot(
-  { candidates, allocateBy, excluded }: AllocationInput,
+  { candidates, allocateBy, excluded, barred }: AllocationInput,
   usable: ReadonlySet<Candidate>
 ): ReadonlyMap<PeerIdString, string> {
   const others = candidates.filter((candidate) => !usable.has(candidate)).sort(byPeer)
   return new Map(
     others.map(({ peer, metrics, isFull, storing }) => {
+      if (barred?.has(peer) === true) return [peer, WHY_NO_PRIVATE[barred.get(peer)!]]
       if (storing === 'uncounted')
         return [peer, 'it is a storing member, whose copies do not count towards the minimum']
       const missing = allocateBy.filter((_name, position) => metrics[position] === undefined)
@@ -234,7 +248,10 @@ export function allocate(input: AllocationInput): readonly PeerIdString[] {
       : `Passed over: ${reasons.join('; ')}.`
   const full = input.candidates.filter(({ peer, isFull }) => isFull && result.reasons.has(peer))
   const Failure = result.available + full.length >= result.needed ? NoRoomError : NotEnoughAllocationsError
-  throw new Failure(`not enough peers to allocate CID. ${counts} ${passedOver}`)
+  const remedy = result.reasons.keys().some((peer) => input.barred?.has(peer))
+    ? ` The content is private. ${PRIVATE_REMEDY}`
+    : ''
+  throw new Failure(`not enough peers to allocate CID. ${counts} ${passedOver}${remedy}`)
 }
 
 /** There would be enough peers if the full ones had room. Uploads report it as `disk-full`. */

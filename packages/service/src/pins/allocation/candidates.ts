@@ -12,7 +12,7 @@
  *   receives an upload may be a few turns ahead, because an upload is cheaper if its receiver is a holder.
  */
 
-import type { PeerIdString, Pin } from '@quorate/client/api'
+import { isPrivate, type PeerIdString, type Pin } from '@quorate/client/api'
 import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
 import type { Metric, PeerMonitor, PinsetChange } from '@quorate/ports'
 import type { Rights } from '../../cluster/access/trust.ts'
@@ -56,6 +56,8 @@ export interface CandidatesComponents {
    * @default all members have full rights
    */
   readonly rightsOf?: (peer: PeerIdString) => Rights | undefined
+  /** Returns the members that get no private content. @default none */
+  readonly barred?: () => AllocationInput['barred']
   /** Returns the time of a monotonic clock, in milliseconds. @default performance.now */
   readonly now?: () => number
 }
@@ -119,6 +121,7 @@ export class Candidates {
       current,
       userAllocations,
       excluded,
+      barred: isPrivate(pin) ? this.#parts.barred?.() : undefined,
       wantedMin
     })
     // Named peers are counted only when the pin is committed. An upload names the peers that its plan has already

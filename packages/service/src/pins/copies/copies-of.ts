@@ -28,7 +28,7 @@ export async function copiesOf(counters: CopyCounters, cid: CidString, call: Abo
   for (const held of shards) {
     const limit = leastCopies(held, members)
     // When a claim asks for more copies of sharded content, the shards get their further holders only a moment later.
-    const { length } = holdersOf(held, available)
+    const { length } = holdersOf(held, members)
     if (pin.type === 'meta-pin' && length < Math.min(limit, available.length))
       return { type: 'failed', reason: `the shard ${held.cid} is allocated to ${length} of ${limit} peers` }
     const info = await status(held.cid, { local: false }, call)

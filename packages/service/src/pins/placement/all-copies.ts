@@ -10,6 +10,7 @@ import { type AbortOptions, each } from '@quorate/base'
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import type { PinsetReader } from '@quorate/ports'
 import { confirmMovedCopy, type UnconfirmedCopy } from '../copies/checked-copy.ts'
+import { memberIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
 import { askAboutLatest } from './latest-root.ts'
@@ -69,7 +70,7 @@ export async function confirmAllCopies(
   async function confirm(pin: Pin): Promise<UnconfirmedCopy | undefined> {
     const { cid } = pin
     if (pin.type === 'meta-pin') return undefined
-    const holders = stayingPeers(members, lost).filter((peer) => concerns(pin, peer))
+    const holders = stayingPeers(members, lost).filter((peer) => concerns(pin, memberIn(members, peer)))
     const open = await confirmMovedCopy(parts, holders, { cid, mode: pin.mode, sinceMs }, options)
     if (open !== undefined) return { ...open, reason: `${cid} has no checked copy on another peer: ${open.reason}` }
     if (!holders.includes(successor)) return undefined

@@ -15,7 +15,7 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { LINEAGE, lineageOf } from '../../state/pins/marks.ts'
 import { type CopyCalls, confirmMovedCopy } from '../copies/checked-copy.ts'
 import { onlyStores } from '../holders.ts'
-import { concerns } from '../tracker/decide.ts'
+import { concerns, type Peer } from '../tracker/decide.ts'
 import type { LastVersions } from '../tracker/last-versions.ts'
 import type { HandOverComponents } from './hand-over.ts'
 import { askAboutLatest } from './latest-root.ts'
@@ -25,6 +25,8 @@ const LAST_VERSION = 'this is the last complete version of a tree on this peer, 
 
 export interface CopiesConfirmedComponents {
   readonly id: PeerIdString
+  /** Returns this peer as a member. @default it may hold private content */
+  readonly member?: () => Peer
   /** False on a client that has `pin_content` turned off. */
   readonly holdsPins: boolean
   readonly lookUp: KeptLookUp
@@ -52,6 +54,8 @@ export interface CopiesConfirmedComponents {
   readonly unchecked: (pin: Pin, signal: AbortSignal) => Promise<string | undefined>
 }
 
+const isOwn = ({ id, member }: CopiesConfirmedComponents, pin: Pin): boolean => concerns(pin, member?.() ?? id)
+
 /**
  * Decides whether this peer must keep its copy of a CID.
  *
@@ -65,7 +69,7 @@ export async function reasonToKeep(
   signal: AbortSignal,
   removed?: Pin
 ): Promise<string | Retention | undefined> {
-  const { id, holdsPins, lookUp, caughtUp } = components
+  const { holdsPins, lookUp, caughtUp } = components
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
     // Wait for the pinset to catch up. After this peer has rejoined the cluster or lost its state, its pinset is
@@ -75,8 +79,10 @@ export async function reasonToKeep(
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
-  const reason = await reasonIn(components, { cid, pin, kept, removed }, limited, signal)
-  const isAllocated = pin !== undefined && pin.type !== 'meta-pin' && holdsPins && concerns(pin, id)
+  // The rights of this peer may change while the other holders are asked.
+  const self = components.member?.() ?? components.id
+  const reason = await reasonIn({ ...components, member: () => self }, { cid, pin, kept, removed }, limited, signal)
+  const isAllocated = pin !== undefined && holdsPins && concerns(pin, self)
   invariant(
     reason !== undefined || (!isAllocated && kept === undefined),
     () => `this peer was about to drop its copy of ${cid}, which is ${isAllocated ? 'allocated to it' : 'retained'}`
@@ -98,7 +104,7 @@ async function reasonIn(
   limited: AbortSignal,
   signal: AbortSignal
 ): Promise<string | Retention | undefined> {
-  const { id, holdsPins, lookUp, versions } = components
+  const { holdsPins, lookUp, versions } = components
   const lineages = await versions.lineagesOf(cid, removed, { signal })
   for (const lineage of lineages) {
     const reason = await askAboutLatest(
@@ -114,7 +120,7 @@ async function reasonIn(
   // be the only intact one, so the rule for moved pins applies with the tree's current root.
   if (pin === undefined && kept === undefined && removed !== undefined && lineages.length === 0)
     return await askAboutLatest(lookUp, removed, { signal }, async (latest) =>
-      latest.type === 'meta-pin' || (holdsPins && concerns(latest, id))
+      latest.type === 'meta-pin' || (holdsPins && isOwn(components, latest))
         ? undefined
         : await reasonToAwaitHolders(components, latest, limited, signal)
     )
@@ -124,7 +130,7 @@ async function reasonIn(
   // The tracker wants to remove this copy, but the pin is allocated to this peer. Either the pin has moved back here
   // and the tracker has not seen that change yet, or this peer has stopped holding pins and the leader has not moved
   // the pin away yet.
-  if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
+  if (isOwn(components, pin) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'
   return await reasonToAwaitHolders(components, pin, limited, signal)
 }
@@ -136,9 +142,9 @@ async function reasonToKeepVersion(
   latest: Pin,
   signal: AbortSignal
 ): Promise<string | undefined> {
-  const { id, holdsPins, versions, sizeOf, unchecked } = components
+  const { holdsPins, versions, sizeOf, unchecked } = components
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
-  if (!holdsPins || !concerns(latest, id)) return await reasonToAwaitHolders(components, latest, limited, signal)
+  if (!holdsPins || !isOwn(components, latest)) return await reasonToAwaitHolders(components, latest, limited, signal)
   if (await versions.advance(lineage, latest, { signal })) return undefined
   // A peer without room for both versions gives up the older one, but only if the current one would then fit.
   const roomBytes = await versions.roomFor(lineage, latest.cid, { signal })
@@ -188,9 +194,9 @@ export async function reasonToAwaitCheck(
   sinceMs: number,
   signal: AbortSignal
 ): Promise<string | undefined> {
-  const others = members.list().filter((member) => member.id !== id && concerns(pin, member.id))
-  // A pin without allocations is meant for all peers, so this peer removes its copy only if it is a client that has
-  // stopped holding pins. If blocks of that copy are missing, it cannot be the last intact copy, so do not wait for
+  const others = members.list().filter((member) => member.id !== id && concerns(pin, member))
+  // A pin without allocations is meant for all peers, so this peer removes its copy only if it has stopped holding
+  // pins, or private pins. If blocks of that copy are missing, it cannot be the last intact copy, so do not wait for
   // another peer's check. That does not apply to a tree, of which this peer may have an older version.
   const isPlain = pin.allocations.length === 0 && lineageOf(pin) === undefined
   if (isPlain && (await contentAt(id, [pin], { signal }))[0] === 'collected') return undefined

@@ -197,7 +197,9 @@ async function countNeeded(
     for (const { cid, allocations, metadata, peerMap } of page) {
       const [lineage, status] = [lineageOf({ metadata }), peerMap[peer]?.status]
       const own = lineage !== undefined && keepsCopies && status === 'remote' ? 'unpin_queued' : status
-      const holders = allocations.length === 0 ? [...others] : allocations.filter((id) => others.has(id))
+      // A private pin for every peer is `remote` on the members that may not have it.
+      const all = () => [...others].filter((id) => peerMap[id]?.status !== 'remote')
+      const holders = allocations.length === 0 ? all() : allocations.filter((id) => others.has(id))
       // If the drained peer is down, its status is unknown, but it may have the only copy.
       if (!HELD.has(own) && !(own === 'cluster_error' && holders.length === 0)) continue
       const statuses = holders.map((id) => peerMap[id]?.status)

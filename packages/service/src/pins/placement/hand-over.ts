@@ -14,7 +14,7 @@ import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from '../copies/checked-copy.ts'
-import { holdersIn, onlyStores } from '../holders.ts'
+import { holdersIn, memberIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { latestRoot } from './latest-root.ts'
 
@@ -105,7 +105,7 @@ export class HandOver {
     const { pins, statusAt } = this.#parts
     await each(pins.list(options), CONCURRENT_PINS, async (pin) => {
       const lineage = lineageOf(pin)
-      if (!concerns(pin, this.#peer) && !moved.has(lineage ?? pin.cid)) return
+      if (!concerns(pin, memberIn(this.#parts.members, this.#peer)) && !moved.has(lineage ?? pin.cid)) return
       // The drained peer may have an earlier version of a tree, even if it lacks the current root.
       const isHeld = async (cid: CidString): Promise<boolean> =>
         lineage !== undefined ||
@@ -151,7 +151,7 @@ export class HandOver {
     for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
       const pin = await current()
       const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
-      const holders = this.#staying().filter((id) => concerns(pin, id))
+      const holders = this.#staying().filter((id) => concerns(pin, memberIn(members, id)))
       // A storing member may rely on the unverified status of other storing members.
       if (isStoring && holders.length === 0) return true
       const open: UnconfirmedCopy | undefined = await confirmCopy(this.#parts, holders, question, options)
@@ -165,7 +165,7 @@ export class HandOver {
       // Verify the drained peer's own copy. If it is damaged too, `isHeld` returns false at the next attempt, because
       // there is nothing to lose.
       if (
-        concerns(pin, this.#peer) &&
+        concerns(pin, memberIn(this.#parts.members, this.#peer)) &&
         (await askCheck(this.#parts, this.#peer, question, options)).state === 'checking'
       )
         continue

@@ -51,6 +51,8 @@ export interface RebalanceComponents {
    * before the call.
    */
   readonly keptCopies: (options: AbortOptions) => Promise<number>
+  /** Whether a peer may get a copy of a pin. @default every peer may */
+  readonly mayHold?: (peer: PeerIdString, pin: Pin) => boolean
   /** Runs garbage collection on a peer. */
   readonly collectGarbage: (peer: PeerIdString, options: AbortOptions) => Promise<void>
   /**
@@ -186,7 +188,8 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
     const sizes = await parts.sizesAt(giver, cids, options)
     const moves = pins.map(async (pin, at) => {
       const bytes = sizes[at] ?? 0
-      const taker = chooseTaker(pin, bytes, giver, excess, parts.zones())
+      const open = new Map([...excess].filter(([peer]) => peer === giver || parts.mayHold?.(peer, pin) !== false))
+      const taker = chooseTaker(pin, bytes, giver, open, parts.zones())
       if (taker === undefined) return
       // Update the excess before the move is committed, because the choice for the next pin depends on it.
       const count = (sign: 1 | -1): void => {

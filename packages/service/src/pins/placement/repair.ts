@@ -6,14 +6,17 @@
  * conditional command in the log (`reallocate`). It therefore cannot overwrite a concurrent change by a caller, or
  * bring back a pin that was removed in the meantime.
  *
+ * A private pin is also moved away from members that may not have it.
+ *
  * The previous holder keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */
 
 import { errorMessage, type Logger, LoopWorker, untilBeat, Wakeup } from '@quorate/base'
-import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
+import { type CidString, isPrivate, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import { barredIn } from '../holders.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 
 /** How often the leader checks for lost peers. It also checks at once when a server is added or removed. */
@@ -111,6 +114,8 @@ export class Repair extends LoopWorker {
   /** The pins that have too few copies, and the number of such pins that did not fit into the set. */
   readonly #incomplete = new Set<CidString>()
   #unlistedCount = 0
+  /** Those of `#incomplete` that have enough copies, but still some on members that may not have them. */
+  readonly #misplaced = new Set<CidString>()
   /** The number of pins with too few copies at the end of the last pass. */
   #missingCount = 0
   #lostPeers: ReadonlySet<PeerIdString> = new Set()
@@ -157,7 +162,8 @@ export class Repair extends LoopWorker {
     const { allocations, replicationFactorMin } = change.pin
     // A restore commits a pin even if it finds fewer holders than the minimum.
     const hasTooFew = allocations.length > 0 && allocations.length < replicationFactorMin
-    if (!allocations.some(isGone) && !lacksAllocations(change.pin) && !hasTooFew) return
+    if (!allocations.some(isGone) && !lacksAllocations(change.pin) && !hasTooFew && !this.#isMisplaced(change.pin))
+      return
     if (this.#changed.size < MAX_CHANGED_PINS) this.#changed.add(change.pin.cid)
     else this.#changed = undefined
   }
@@ -188,7 +194,7 @@ export class Repair extends LoopWorker {
    */
   async #repair(lost: ReadonlySet<PeerIdString>, signal: AbortSignal): Promise<void> {
     const { members, pinset, logger } = this.#parts
-    const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
+    const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}|${[...barredIn(members).keys()].join()}`
     const isNew = situation !== this.#settled
     const changed = this.#changed
     const isRetry = this.#now() >= this.#retryAtMs
@@ -198,11 +204,12 @@ export class Repair extends LoopWorker {
     const listedBefore = this.#incomplete.size
     if (all) {
       this.#incomplete.clear()
+      this.#misplaced.clear()
       this.#unlistedCount = 0
       this.#fullRetryAtMs = this.#now() + FULL_RETRY_INTERVAL_MS
     } else {
       if (isRetry) for (const cid of this.#incomplete) changed.add(cid)
-      for (const cid of changed) this.#incomplete.delete(cid)
+      for (const cid of changed) if (this.#incomplete.delete(cid)) this.#misplaced.delete(cid)
     }
     this.#changed = new Set()
     this.activity.begin('pins checked', all ? pinset.count() : changed.size)
@@ -215,14 +222,19 @@ export class Repair extends LoopWorker {
       )
     const hasHelped = isRetry && !all && (moved > 0 || this.#incomplete.size < listedBefore)
     if (hasHelped && this.#unlistedCount > 0) this.#changed = undefined
-    const missing = this.#incomplete.size + this.#unlistedCount
+    const missing = this.#incomplete.size - this.#misplaced.size + this.#unlistedCount
     if (all || isRetry) this.#retryAtMs = Number.POSITIVE_INFINITY
     const retryMs = isNew ? FIRST_RETRY_MS : RETRY_INTERVAL_MS
-    if (missing > 0) this.#retryAtMs = Math.min(this.#retryAtMs, this.#now() + retryMs)
+    if (missing + this.#misplaced.size > 0) this.#retryAtMs = Math.min(this.#retryAtMs, this.#now() + retryMs)
     this.#settled = situation
     this.#missingCount = missing
     if (missing === 0) this.activity.finish(`${moved} moved`)
     else this.activity.fail(`not enough peers are available. Pins with too few copies: ${missing}`)
+  }
+
+  #isMisplaced(pin: Pin, allocations = pin.allocations): boolean {
+    const barred = barredIn(this.#parts.members)
+    return barred.size > 0 && allocations.some((peer) => barred.has(peer)) && isPrivate(pin)
   }
 
   #now(): number {
@@ -285,12 +297,15 @@ export class Repair extends LoopWorker {
       const living = pin.allocations.filter((peer) => current.has(peer) && !lost.has(peer))
       const complete = living.length === pin.allocations.length && !isTooFew(living, pin)
       const mayMove = this.#graceMs !== undefined || isUnallocated || pin.allocations.some((peer) => lost.has(peer))
-      if (complete || !mayMove) continue
+      if ((complete || !mayMove) && !this.#isMisplaced(pin)) continue
       const chosen = choose(pin, lost)
       if (isTooFew(chosen, pin)) {
         incomplete++
         if (this.#incomplete.size < MAX_INCOMPLETE_PINS) this.#incomplete.add(pin.cid)
         else this.#unlistedCount++
+      } else if (this.#isMisplaced(pin, chosen) && this.#incomplete.size < MAX_INCOMPLETE_PINS) {
+        this.#incomplete.add(pin.cid)
+        this.#misplaced.add(pin.cid)
       }
       const to = planMove(pin, chosen, lost, current)
       if (to === undefined) continue

@@ -9,13 +9,15 @@ import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import { type Embedder, noteCluster, type PinRoot } from '@quorate/ipfs'
 import type { PinsetReader, Retention } from '@quorate/ports'
 import { isStaged } from '../../state/import/imported-pins.ts'
-import { concerns } from '../tracker/decide.ts'
+import { concerns, type Peer } from '../tracker/decide.ts'
 
 const PAGE_PINS = 1000
 const CONCURRENT_QUESTIONS = 32
 
 export interface WantedPinsComponents {
   readonly id: PeerIdString
+  /** Returns this peer as a member. @default it may hold private content */
+  readonly member?: () => Peer
   readonly clusterId: string
   readonly holdsPins: boolean
   readonly folders: { readonly ipfs: string; readonly imports: string }
@@ -40,7 +42,7 @@ export function createWantedPins(components: WantedPinsComponents): Embedder['mi
   return async function* (lacking, signal) {
     await assertComparable(components, signal)
     const isWanted = async (pin: Pin): Promise<boolean> =>
-      (holdsPins && concerns(pin, id)) || (await reasonToKeep(pin.cid, signal)) !== undefined
+      (holdsPins && concerns(pin, components.member?.() ?? id)) || (await reasonToKeep(pin.cid, signal)) !== undefined
     const isKept = async ({ cid }: PinRoot): Promise<boolean> => (await reasonToKeep(cid, signal)) !== undefined
     async function* compare<T extends PinRoot>(
       page: readonly T[],

@@ -11,6 +11,7 @@ import {
   ConsensusUnavailableError,
   checkPin,
   InvalidPinError,
+  isPrivate,
   type PeerIdString,
   type Pin,
   type PinClaims,
@@ -24,6 +25,7 @@ import {
 import type {
   ClaimOptions,
   Fences,
+  Members,
   PinCall,
   PinPart,
   Pins,
@@ -58,6 +60,7 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 import { erasedMessage } from '../../state/takedown/erase-ops.ts'
 import { NoRoomError } from '../allocation/allocate.ts'
 import type { AllocationRequest } from '../allocation/candidates.ts'
+import { requirePrivateHolder } from '../holders.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
 import { type PinPrivacy, privacyWarning } from './pin-privacy.ts'
 import {
@@ -88,6 +91,8 @@ export interface LocalPinsComponents {
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
+  /** @default every member may hold private content */
+  readonly members?: Members
   readonly fences?: Fences
   /** @default a pin is private only if its request says so */
   readonly privacy?: Pick<PinPrivacy, 'decide' | 'admit' | 'mayReveal'>
@@ -419,6 +424,8 @@ export class LocalPins implements Pins {
 
   #allocated(pin: Pin, existing: Pin | undefined, receiver?: PeerIdString): Pin {
     // The root of sharded content (`meta-pin`) gets no holders, because its blocks are stored in the shards.
+    const { members } = this.#parts
+    if (members !== undefined && isPrivate(pin)) requirePrivateHolder(members)
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
     const { userAllocations } = pin
     return { ...pin, allocations: [...this.#parts.allocate({ pin, existing, userAllocations, receiver })] }

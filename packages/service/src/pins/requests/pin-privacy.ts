@@ -15,14 +15,18 @@ import {
   type PinRequest,
   readShareId
 } from '@quorate/client/api'
+import type { Members } from '@quorate/ports'
 import type { PrivacySwitch } from '../../cluster/consensus/privacy-switch.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { Turnout, VisibilitySurvey } from '../copies/visibility-survey.ts'
+import { memberIn, requirePrivateHolder } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 
 export interface PinPrivacyComponents {
   readonly state: Pick<PinsetState, 'policy' | 'trees' | 'get' | 'list'>
   readonly survey: Pick<VisibilitySurvey, 'of'>
+  /** @default every member may hold private content */
+  readonly members?: Members
   readonly privacySwitch: Pick<PrivacySwitch, 'tryOn' | 'require'>
 }
 
@@ -104,6 +108,7 @@ export class PinPrivacy {
     // For 0.26.0: a share is private without saying so.
     if (isShare && !(await privacySwitch.tryOn(call))) return { private: undefined }
     await privacySwitch.require(`${cid} cannot get a private pin`, call)
+    if (this.#parts.members !== undefined) requirePrivateHolder(this.#parts.members)
     return { private: true, isForeign: holding === 'elsewhere' || undefined }
   }
 
@@ -132,9 +137,9 @@ export class PinPrivacy {
    */
   async #hasUnreachablePin({ answered, silent }: Turnout): Promise<boolean> {
     if (silent.size === 0) return false
-    const { state } = this.#parts
+    const { state, members } = this.#parts
     const holds = (peers: ReadonlySet<PeerIdString>, pin: Pin): boolean =>
-      peers.values().some((id) => concerns(pin, id))
+      peers.values().some((id) => concerns(pin, members ? memberIn(members, id) : id))
     const isUnreachable = (pin: Pin | undefined): boolean =>
       pin !== undefined && isPrivate(pin) && holds(silent, pin) && !holds(answered, pin)
     const search = async (): Promise<Pin | undefined> => {

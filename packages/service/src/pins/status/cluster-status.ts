@@ -28,8 +28,8 @@ import type { StatusPage } from '../../cluster/rpc/schemas.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
 import { reportedStatus } from '../copies/ask.ts'
 import { CopySurvey } from '../copies/copy-survey.ts'
-import { holdersIn } from '../holders.ts'
-import { settledStatuses } from '../tracker/decide.ts'
+import { holdersIn, memberIn } from '../holders.ts'
+import { settledStatus, settledStatuses, skipsPrivate } from '../tracker/decide.ts'
 import { nextOfSettled, nextOfSilentPeer } from '../tracker/next-step.ts'
 import { askAgain, listAgain } from './ask-again.ts'
 import {
@@ -281,7 +281,9 @@ export class ClusterStatus {
    * pins.
    */
   holders(local: boolean): readonly PeerLabel[] {
-    return local ? [{ id: this.#init.id, peername: this.#init.peername }] : holdersIn(this.#parts.members)
+    const { id, peername } = this.#init
+    const { members } = this.#parts
+    return local ? [{ id, peername, skipsPrivate: skipsPrivate(memberIn(members, id)) }] : holdersIn(members)
   }
 
   /**
@@ -310,7 +312,10 @@ export class ClusterStatus {
     const silence = this.#silence(call)
     const failed = this.#failed()
     const copy = async (label: PeerLabel): Promise<PinInfoShort> => {
-      if (pin !== undefined && pin.allocations.length > 0 && !pin.allocations.includes(label.id)) {
+      if (
+        pin !== undefined &&
+        (pin.allocations.length > 0 ? !pin.allocations.includes(label.id) : settledStatus(pin, label) === 'remote')
+      ) {
         return synthesize(label, 'remote', '', now, nextOfSettled('remote'))
       }
       try {

@@ -34,7 +34,7 @@ export const FAILED_TIMEOUT_MS = 1_000
 
 const noAddresses: readonly string[] = []
 
-export type PeerLabel = Pick<Member, 'id' | 'peername' | 'storing'>
+export type PeerLabel = Pick<Member, 'id' | 'peername' | 'storing' | 'skipsPrivate'>
 
 /**
  * Builds the status of a copy that its peer has not reported. The peer was not asked, did not respond, or left the copy
@@ -143,7 +143,7 @@ export interface MergeOptions {
 }
 
 /** Builds the status of a settled copy, which `peer` has left out of its list. */
-function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel | PeerLabel): PinInfoShort {
+function settledCopy(pin: Pin, peer: PeerLabel, label: CopyLabel | PeerLabel): PinInfoShort {
   const status = settledStatus(pin, peer)
   return synthesize(label, status, '', pin.timestampMs, nextOfSettled(status))
 }
@@ -190,7 +190,7 @@ class PeerList {
     if (listed !== undefined) return withGap(shortOf(listed.copy, listed.timestampMs), gap)
     if (this.failure !== undefined) return undefined
     const label = (isStored ? this.#others : undefined) ?? (gap && this.label)
-    return label && withGap(settledCopy(pin, this.label.id, label), gap)
+    return label && withGap(settledCopy(pin, this.label, label), gap)
   }
 }
 
@@ -207,7 +207,7 @@ function pinOf(row: Row, after: string): Pin | undefined {
 }
 
 const remoteCopy = (pin: Pin, label: PeerLabel): PinInfoShort | undefined =>
-  pin.allocations.length > 0 && !pin.allocations.includes(label.id)
+  (pin.allocations.length > 0 ? !pin.allocations.includes(label.id) : settledStatus(pin, label) === 'remote')
     ? synthesize(label, 'remote', '', pin.timestampMs, nextOfSettled('remote'))
     : undefined
 
@@ -278,7 +278,7 @@ function combineCopies(
       isListed = true
     } else if (list.failure !== undefined) {
       copy = list.unknownCopy
-      isListed ||= filter?.has('cluster_error') !== false && concerns(pin, label.id)
+      isListed ||= filter?.has('cluster_error') !== false && concerns(pin, label)
     } else if (withRemote) copy = remoteCopy(pin, label)
     if (copy !== undefined) peerMap[label.id] = markedAs(label, copy)
   }

@@ -9,7 +9,7 @@
 
 import type { PeerIdString, Pin, PinMode } from '@quorate/client/api'
 import { isPrivate } from '@quorate/client/api'
-import type { PinsetChange } from '@quorate/ports'
+import type { Member, PinsetChange } from '@quorate/ports'
 import { queuedOperation } from './operation.ts'
 import type { Entry } from './operation-store.ts'
 
@@ -23,15 +23,22 @@ const LOST = 'the IPFS node has lost this pin, or blocks of it. If no other node
 
 export const settledStatuses = ['pinned', 'remote', 'sharded'] as const
 
-/** True if this peer should hold the content of a pin. */
-export function concerns(pin: Pin, peerId: PeerIdString): boolean {
-  return pin.type !== 'meta-pin' && (pin.allocations.length === 0 || pin.allocations.includes(peerId))
+/** A member. A mere ID stands for a member that may hold private content. */
+export type Peer = PeerIdString | Pick<Member, 'id' | 'skipsPrivate'>
+
+export const skipsPrivate = (peer: Peer): boolean => typeof peer !== 'string' && peer.skipsPrivate === true
+
+/** True if a peer should hold the content of a pin. */
+export function concerns(pin: Pin, peer: Peer): boolean {
+  if (pin.type === 'meta-pin') return false
+  if (pin.allocations.length === 0) return !(skipsPrivate(peer) && isPrivate(pin))
+  return pin.allocations.includes(typeof peer === 'string' ? peer : peer.id)
 }
 
 /** Returns the status that a peer shows for a pin when it has no work left to do for that pin. */
-export function settledStatus(pin: Pin, peerId: PeerIdString): (typeof settledStatuses)[number] {
+export function settledStatus(pin: Pin, peer: Peer): (typeof settledStatuses)[number] {
   if (pin.type === 'meta-pin') return 'sharded'
-  return concerns(pin, peerId) ? 'pinned' : 'remote'
+  return concerns(pin, peer) ? 'pinned' : 'remote'
 }
 
 /**
@@ -57,15 +64,15 @@ export function mergeChanges(first: PinChange | undefined, second: PinChange): P
 }
 
 /** Returns the new entry of a CID after its pin was added, changed or removed. */
-export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdString, nowMs: number): Entry {
-  if (change.type === 'pin' && concerns(change.pin, peerId)) {
+export function decideOnChange(entry: Entry, change: PinChange, peer: Peer, nowMs: number): Entry {
+  if (change.type === 'pin' && concerns(change.pin, peer)) {
     const { pin, before } = change
     // Protecting a pin, or moving one of its copies between two other peers, changes the pin but not its timestamp. If
     // this peer's copy is already complete, queue nothing for such a change. A queued operation would make the copy
     // appear incomplete.
     const isSameRequest =
       before?.timestampMs === pin.timestampMs && before.mode === pin.mode && isPrivate(before) === isPrivate(pin)
-    if (isSameRequest && concerns(before, peerId) && entry.held && entry.operation === undefined) return entry
+    if (isSameRequest && concerns(before, peer) && entry.held && entry.operation === undefined) return entry
     // Queue the pin even if it was pinned before, because the IPFS node may have lost it. If the node still has the
     // pin, the operation completes immediately.
     return { operation: queuedOperation('pin', pin, nowMs, entry.operation), held: true }
@@ -73,7 +80,7 @@ export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdSt
   // Unpin only CIDs that this peer has pinned for the cluster, which the entry normally shows. The entry may be missing
   // because the tracker's database was lost. So also unpin the CID if a pin that was allocated to this peer has just
   // been removed.
-  const ours = entry.held || entry.operation !== undefined || (change.type === 'unpin' && concerns(change.pin, peerId))
+  const ours = entry.held || entry.operation !== undefined || (change.type === 'unpin' && concerns(change.pin, peer))
   return ours ? { operation: queuedOperation('unpin', change.pin, nowMs, entry.operation), held: true } : entry
 }
 
@@ -92,14 +99,14 @@ export function decideOnCompare(
   entry: Entry,
   pin: Pin | undefined,
   ipfs: IpfsPinState,
-  peerId: PeerIdString,
+  peer: Peer,
   nowMs: number,
   placeholder: () => Pin,
   hasLostIndex = false,
   isPublic?: boolean
 ): Entry {
   const { operation, held } = entry
-  if (pin !== undefined && concerns(pin, peerId)) {
+  if (pin !== undefined && concerns(pin, peer)) {
     if (operation?.kind === 'pin') return entry
     if (operation === undefined && ipfs === 'unknown') return entry
     if (operation === undefined && covers(ipfs, pin) && !hasOtherPrivacy(pin, ipfs, isPublic))

@@ -18,6 +18,7 @@ import type { LastVersions } from './last-versions.ts'
 import { type Leases, newestVersions } from './leases.ts'
 import { idOf, type Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 import type { Runner } from './runner.ts'
 
 /** Maximum number of changes that are written to disk in one batch. */
@@ -199,11 +200,13 @@ const isOfVersion = ({ pin }: PinChange): boolean => lineageOf(pin) !== undefine
 
 /** @param newest - those of the `leased` that are the newest version of a tree */
 async function decideBatch(
-  { store, peerId, clock }: InboxParts,
+  parts: InboxParts,
   changes: ReadonlyMap<string, PinChange>,
   leased: ReadonlyMap<CidString, StoredLease>,
   newest: ReadonlySet<StoredLease>
 ): Promise<Update[]> {
+  const { store, clock } = parts
+  const self = selfOf(parts)
   const ids = [...changes.keys()]
   const entries = await store.entries(ids)
   const updates: Update[] = []
@@ -218,13 +221,13 @@ async function decideBatch(
       lease &&
       type === 'pin' &&
       pin.mode === 'recursive' &&
-      concerns(pin, peerId) &&
+      concerns(pin, self) &&
       lease.isPublic !== isPrivate(pin)
     ) {
       updates.push({ id, before, after: { operation: undefined, held: true }, leased: pin })
       continue
     }
-    const after = decideOnChange(lease ? { ...before, held: true } : before, change, peerId, clock.now())
+    const after = decideOnChange(lease ? { ...before, held: true } : before, change, self, clock.now())
     const isMoved = change.type === 'pin' && change.before?.timestampMs === change.pin.timestampMs
     if (after !== before) updates.push({ id, before, after, isBackground: isMoved && ids.length >= MANY_CHANGES })
     hasMoves ||= isMoved

@@ -14,6 +14,7 @@ import { concerns } from './decide.ts'
 import { queuedOperation } from './operation.ts'
 import type { Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 import { placeholderPin } from './reconcile.ts'
 
 /** Maximum number of concurrent reads of the trash. On a client, each read is a call to a server. */
@@ -153,7 +154,7 @@ export class KeptCopies {
    * @returns the earliest deadline of the notes that remain, or infinity if none remain
    */
   async #check(notes: readonly (Retention & { readonly id: string })[]): Promise<number> {
-    const { peerId, store, lookUp, write, clock, stopping } = this.#parts
+    const { store, lookUp, write, clock, stopping } = this.#parts
     const answers = await Promise.all(
       notes.map(async (note) => {
         const placeholder = placeholderPin(note.id)
@@ -167,7 +168,7 @@ export class KeptCopies {
         await write(
           changed.map(({ note: { id }, placeholder, pin, kept }, at): Update => {
             const before = entries[at]!
-            const isHere = pin !== undefined && concerns(pin, peerId)
+            const isHere = pin !== undefined && concerns(pin, selfOf(this.#parts))
             if (kept !== undefined || before.operation !== undefined)
               return { id, before, after: before, kept: kept ?? false }
             // The retained content is normally unpinned. But the CID may have been pinned again on this peer in direct

@@ -12,6 +12,7 @@ import { decideOnChange, type PinChange } from './decide.ts'
 import type { LastVersions } from './last-versions.ts'
 import { idOf, type Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 import { placeholderPin } from './reconcile.ts'
 
 /** On a client, each lease whose write the tracker has not seen costs a call to a server. */
@@ -110,7 +111,7 @@ export class Leases {
   }
 
   async #end(leases: readonly StoredLease[], reached: number, signal: AbortSignal): Promise<number> {
-    const { peerId, connector, store, lookUp, write, versions, clock } = this.#parts
+    const { connector, store, lookUp, write, versions, clock } = this.#parts
     const ids = leases.map(({ cid }) => idOf(cid))
     const known = await store.entries(ids)
     // A fence that the log cannot reach is from a cluster that was lost. The pin then stays, as an unexplained one.
@@ -136,7 +137,11 @@ export class Leases {
         if (!isNeeded) continue
         const { pin } = standing
         const change: PinChange = pin ? { type: 'pin', pin } : { type: 'unpin', cid, pin: placeholderPin(id) }
-        updates.push({ id, before, after: decideOnChange({ ...before, held: true }, change, peerId, clock.now()) })
+        updates.push({
+          id,
+          before,
+          after: decideOnChange({ ...before, held: true }, change, selfOf(this.#parts), clock.now())
+        })
       }
       if (updates.length > 0) await write(updates)
       // From now on, only the tracker's records say why the node has these pins.

@@ -15,6 +15,7 @@ import type { KuboRepair } from './kubo-repair.ts'
 import { queuedOperation } from './operation.ts'
 import { idOf } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 
 /**
  * Fetching the content of a removed pin fails after this time without progress. This is shorter than the default
@@ -48,7 +49,7 @@ async function unsettled(
   options: AbortOptions
 ): Promise<CheckAnswer | undefined> {
   const pin = await parts.pinset.get(root.cid)
-  if (pin === undefined || !concerns(pin, parts.peerId) || !covers(pin.mode, root))
+  if (pin === undefined || !concerns(pin, selfOf(parts)) || !covers(pin.mode, root))
     return { state: 'failed', detail: 'the pin is not allocated to it' }
   let info = await parts.tracker.status(root.cid, options)
   if (info.status === 'unexpectedly_unpinned') info = await parts.tracker.recover(root.cid, options)
@@ -64,13 +65,13 @@ async function read({ connector }: OwnCopiesComponents, root: PinRoot, signal: A
 }
 
 async function verify(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
-  const { peerId, pinset, store, write, clock, logger } = parts
+  const { pinset, store, write, clock, logger } = parts
   const check = await read(parts, root, signal)
   if (check.isWhole) return check
   const id = idOf(root.cid)
   await store.exclusive(async () => {
     const [[before], pin] = await Promise.all([store.entries([id]), pinset.get(root.cid)])
-    if (before === undefined || pin === undefined || !concerns(pin, peerId)) return
+    if (before === undefined || pin === undefined || !concerns(pin, selfOf(parts))) return
     logger.warn({ cid: root.cid, reason: check.detail }, 'a copy is damaged and is repaired from the other peers')
     const operation = { ...queuedOperation('pin', pin, clock.now()), error: check.detail, isRepair: true }
     await write([{ id, before, after: { operation, held: true } }])

@@ -5,11 +5,14 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { KeptLookUp, PinRecordReader } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
+import type { Peer } from './decide.ts'
 import type { Listings } from './listing.ts'
 import type { OperationStore, Update } from './operation-store.ts'
 
 interface Parts {
   readonly peerId: PeerIdString
+  /** Returns this peer as a member. @default it may hold private content */
+  readonly member?: (() => Peer) | undefined
   readonly pinset: PinRecordReader
   readonly connector: IpfsConnector
   readonly listings: Listings
@@ -24,4 +27,7 @@ interface Parts {
   readonly stopping: AbortSignal
 }
 
-export type TrackerParts<Name extends keyof Parts> = Pick<Parts, Name>
+export type TrackerParts<Name extends keyof Parts> = Pick<Parts, Name | 'member'>
+
+/** Returns this peer, as `concerns` takes it. */
+export const selfOf = ({ peerId, member }: TrackerParts<'peerId'>): Peer => member?.() ?? peerId

@@ -16,6 +16,7 @@ import type { IpfsPins } from './listing.ts'
 import { mergePages } from './merge.ts'
 import type { Entry, Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 import type { Runner } from './runner.ts'
 
 export interface ReconcileComponents
@@ -87,7 +88,8 @@ async function settle(
   counts: Pick<Reconciled, 'unpublished'>,
   signal: AbortSignal
 ): Promise<readonly Update[]> {
-  const { peerId, pinset, store, runner, clock, connector, hasLostIndex } = components
+  const { pinset, store, runner, clock, connector, hasLostIndex } = components
+  const self = selfOf(components)
   const asked = rows.map(({ id, pin }) => {
     const { cid, mode } = pin ?? placeholderPin(id)
     return { id, cid, mode }
@@ -111,11 +113,10 @@ async function settle(
       if (listed && states[position] === 'recursive' && lineageOf(listed) !== undefined) versions.push(listed)
       const placeholder = (): Pin => placeholderPin(id)
       const [state, isPublic] = [states[position] ?? 'unknown', arePublic?.[position]]
-      const isWithheld =
-        isPublic === false && listed && concerns(listed, peerId) && hasOtherPrivacy(listed, state, false)
+      const isWithheld = isPublic === false && listed && concerns(listed, self) && hasOtherPrivacy(listed, state, false)
       if (isWithheld && before.operation?.phase !== 'error') counts.unpublished++
       const decide = (pin: Pin | undefined): Entry =>
-        decideOnCompare(before, pin, state, peerId, clock.now(), placeholder, hasLostIndex, isPublic)
+        decideOnCompare(before, pin, state, self, clock.now(), placeholder, hasLostIndex, isPublic)
       if (decide(listed) === before) continue
       // The pin from the list may be out of date, so decide again with the current pin.
       const after = decide(await pinset.get(listed?.cid ?? placeholder().cid))

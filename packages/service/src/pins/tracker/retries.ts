@@ -7,6 +7,7 @@ import type { Inbox } from './inbox.ts'
 import { queuedOperation } from './operation.ts'
 import { type Entry, idOf, type Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 import type { Runner } from './runner.ts'
 import type { StatusReader } from './status.ts'
 
@@ -36,10 +37,10 @@ export class Retries {
 
   async recover(cid: CidString, options: AbortOptions = {}): Promise<PinInfo> {
     await this.#inbox.caughtUp()
-    const { store, record, runner, status, pinset, connector, peerId, clock } = this.#started()
+    const { store, record, runner, status, pinset, connector, clock } = this.#started()
     const id = idOf(cid)
     const pin = await pinset.get(cid)
-    const wanted = pin !== undefined && concerns(pin, peerId)
+    const wanted = pin !== undefined && concerns(pin, selfOf(this.#started()))
     const missing = wanted && !covers((await connector.pinLsCid(cid, options).catch(() => undefined)) ?? 'absent', pin)
     await store.exclusive(async () => {
       const [before] = await store.entries([id])

@@ -60,6 +60,9 @@ export type ReasonToKeep = (
 /** Finds the previous version of a pin that does not name one. It never rejects. */
 export type PredecessorOf = (pin: Pin, signal: AbortSignal) => Promise<CidString | undefined> | undefined
 
+/** Called before the IPFS node is asked for a pin. It throws if the node must not fetch the content. */
+export type BeforeFetch = (pin: Pin, signal: AbortSignal) => Promise<void> | undefined
+
 export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'lookUp'> {
   /** Returns a random number in [0, 1). */
   readonly random: () => number
@@ -71,6 +74,7 @@ export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'loo
   /** If it is set, the IPFS node is asked to pin only after it has resolved. */
   readonly beforePin?: (() => Promise<void>) | undefined
   readonly reasonToKeep: ReasonToKeep
+  readonly beforeFetch?: BeforeFetch | undefined
   readonly versions: Pick<LastVersions, 'whilePinning' | 'failedForSpace' | 'unpinned' | 'has'>
   readonly repairInKubo: KuboRepair
   readonly predecessorOf?: PredecessorOf | undefined
@@ -274,6 +278,8 @@ export class Run {
     const { connector } = this.#components
     const { signal } = this.#controller
     if (pin.mode === 'direct' && (await this.#staysRecursive())) return
+    const preparing = this.#components.beforeFetch?.(pin, signal)
+    if (preparing !== undefined) await preparing
     if (this.operation.isRepair === true)
       await this.#components.repairInKubo(pin, signal, (progress) => this.#progressed(progress))
     const lineage = lineageOf(pin)

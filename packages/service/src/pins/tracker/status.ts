@@ -17,7 +17,7 @@ import type { CopyLabel, ListedCopy, PageOptions, PinRecord, UnsettledCopy } fro
 import { awaitsParts } from '../../state/pins/marks.ts'
 import { decodePin, encodePin, readPinHead } from '../../state/pins/pin-codec.ts'
 import type { Comparisons } from './comparisons.ts'
-import { covers, type IpfsPinState, settledStatus, settledStatuses } from './decide.ts'
+import { concerns, covers, type IpfsPinState, settledStatus, settledStatuses, skipsPrivate } from './decide.ts'
 import { answersWithin } from './ipfs-watch.ts'
 import type { AskedPin, IpfsPins } from './listing.ts'
 import { mergePages, noPages } from './merge.ts'
@@ -25,6 +25,7 @@ import { nextOfOperation, nextOfSettled } from './next-step.ts'
 import { hasPriority, type Operation, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import { selfOf } from './parts.ts'
 import type { Runner } from './runner.ts'
 
 export interface StatusComponents
@@ -83,14 +84,14 @@ export class StatusReader {
    * @param isMade - true if the IPFS node has just completed the pin, so that it does not have to be asked again
    */
   async one(cid: CidString, options: AbortOptions, isMade = false): Promise<PinInfo> {
-    const { peerId, pinset, store, clock } = this.#components
+    const { pinset, store, clock } = this.#components
     const id = idOf(cid)
     const pin = await pinset.get(cid)
     const [entry] = await store.entries([id])
     const operation = entry?.operation
     if (operation !== undefined) return this.#info(cid, pin ?? operation.pin, this.#fromOperation(id, operation))
     if (pin === undefined) return this.#info(cid, pin, settled('unpinned', clock.now()))
-    const status = settledStatus(pin, peerId)
+    const status = settledStatus(pin, selfOf(this.#components))
     const moved = status === 'remote' ? this.#ofMoved(id, entry, () => pin) : undefined
     if (status !== 'pinned' || isMade) return this.#info(cid, pin, moved ?? settled(status, pin.timestampMs))
     const [copy] = await this.#fromIpfs([pin], async () => {
@@ -182,7 +183,9 @@ export class StatusReader {
     }
     const { id, record } = stored!
     const { cid, mode, timestampMs, type, isHeld } = readPinHead(record, this.#peer)
-    const status = type === 'meta-pin' ? 'sharded' : isHeld ? undefined : 'remote'
+    const self = selfOf(this.#components)
+    const isHere = isHeld && (!skipsPrivate(self) || concerns(decodePin(record).pin, self))
+    const status = type === 'meta-pin' ? 'sharded' : isHere ? undefined : 'remote'
     return { id, cid, mode, record, timestampMs, copy: status && settled(status, timestampMs) }
   }
 

@@ -18,7 +18,7 @@
  * - `status.ts` reports the statuses, and `followers.ts` their changes.
  */
 
-import { type AbortOptions, errorMessage, fallbackOn, type Logger } from '@quorate/base'
+import { type AbortOptions, errorMessage, fallbackOn, type Logger, nextBeat } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -52,6 +52,7 @@ import { AvailabilityProbe } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
 import { Comparisons } from './comparisons.ts'
 import { CopyChecks } from './copy-checks.ts'
+import { type Peer, skipsPrivate } from './decide.ts'
 import { type CopyChange, Followers } from './followers.ts'
 import { Inbox } from './inbox.ts'
 import { KeptCopies } from './kept-copies.ts'
@@ -63,7 +64,7 @@ import type { TrackerConfig } from './operation.ts'
 import { idOf, OperationStore, type Update } from './operation-store.ts'
 import { ownCopies } from './own-copies.ts'
 import { Retries, type RetryParts } from './retries.ts'
-import type { PredecessorOf, ReasonToKeep } from './run.ts'
+import type { BeforeFetch, PredecessorOf, ReasonToKeep } from './run.ts'
 import { Runner } from './runner.ts'
 import { StatusReader } from './status.ts'
 import { countStatuses } from './status-counts.ts'
@@ -78,8 +79,13 @@ export type { CopyChange } from './followers.ts'
  */
 const toBeMade: ReadonlySet<TrackerStatus> = new Set(['unpinned', 'unexpectedly_unpinned', 'pin_queued', 'pinning'])
 
+const RIGHTS_INTERVAL_MS = 500
+
 export interface TrackerComponents {
   readonly peerId: PeerIdString
+  /** Returns this peer as a member. @default it may hold private content */
+  readonly member?: () => Peer
+  readonly beforeFetch?: BeforeFetch
   readonly peername: () => string
   readonly connector: IpfsConnector
   readonly pinset: PinRecordReader
@@ -153,6 +159,15 @@ export class LocalPinTracker implements PinTracker {
     this.#followers = new Followers(this.#clock)
     this.#inbox = new Inbox(this.#awaited, this.#stopping.signal)
     this.#retries = new Retries(this.#inbox, () => this.#started().retries)
+  }
+
+  /** Compares all pins whenever this peer gains or loses the right to private content. */
+  async #followRights(member: () => Peer): Promise<void> {
+    for (let skipped = skipsPrivate(member()); await nextBeat(RIGHTS_INTERVAL_MS, this.#stopping.signal); ) {
+      if (skipped === skipsPrivate(member())) continue
+      skipped = !skipped
+      this.#inbox.add({ type: 'restored' })
+    }
   }
 
   async start(): Promise<void> {
@@ -232,6 +247,7 @@ export class LocalPinTracker implements PinTracker {
     void kept.releaseAll()
     availability.start()
     leases.start()
+    if (shared.member !== undefined) void this.#followRights(shared.member)
     this.#inbox.start({ ...shared, runner, comparisons, leases, versions })
     comparisons.compare()
   }

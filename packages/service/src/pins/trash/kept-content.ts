@@ -11,7 +11,7 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import { contentAt } from '../copies/ask.ts'
-import { holdersIn } from '../holders.ts'
+import { holdersIn, memberIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 
 /**
@@ -72,10 +72,10 @@ export class KeptContent {
       const members = holdersIn(this.#parts.members)
       const answers = await Promise.all(members.map((member) => ask(member, pins)))
       return pins.map((pin, at): FoundContent => {
-        const states = members.map(({ id, storing }, position) => {
-          const state = answers[position]![at] ?? (concerns(pin, id) ? 'unknown' : 'collected')
+        const states = members.map((member, position) => {
+          const state = answers[position]![at] ?? (concerns(pin, member) ? 'unknown' : 'collected')
           // A storing member is not trusted, because it could report content that it does not have.
-          return storing !== undefined && state === 'present' ? 'unknown' : state
+          return member.storing !== undefined && state === 'present' ? 'unknown' : state
         })
         const having = (state: ContentState): PeerIdString[] =>
           members.filter((_member, position) => states[position] === state).map(({ id }) => id)
@@ -83,7 +83,7 @@ export class KeptContent {
         if (present.length > 0) return { content: 'present', peers: present }
         return {
           content: unknown.length > 0 ? 'unknown' : 'collected',
-          peers: unknown.filter((id) => concerns(pin, id))
+          peers: unknown.filter((id) => concerns(pin, memberIn(this.#parts.members, id)))
         }
       })
     }

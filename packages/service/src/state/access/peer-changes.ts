@@ -32,10 +32,20 @@ export function nextPeerRecord(
     ...(kind === 'client-join' && { session: index }),
     ...(holdsPins === false && { holdsPins }),
     ...(storing !== undefined && { storing }),
+    ...(before?.node !== undefined && { node: before.node }),
+    ...(before?.allowsPrivate === true && { allowsPrivate: true }),
     // A joining server stays `admitted` until it is in the Raft configuration, because its join may still fail after
     // this command.
     ...(kind === 'peer-record' && given.admitted === true && before?.admitted === true && { admitted: true })
   }
+}
+
+/** Returns the record after `peer-allow-private`, or the refusal of that command. */
+export function withPrivateAllowed(before: PeerRecord, isAllowed: boolean): PeerRecord | Refused {
+  const { allowsPrivate: _before, ...rest } = before
+  if (before.storing === undefined)
+    return { code: 'PEER_HAS_ROLE', message: `${before.peerId} is no storing member, so it needs no permission` }
+  return isAllowed ? { ...rest, allowsPrivate: true } : rest
 }
 
 function admitted({ peerId, storing }: PeerRecord, before: PeerRecord | undefined): PeerRecord | Refused {

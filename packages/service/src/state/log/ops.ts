@@ -21,7 +21,7 @@ import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Claimant, Removal } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
 import { decodeTokenRecord, encodeTokenRecord } from '../access/access-token.ts'
-import { decodePeerRecord, encodePeerRecord } from '../access/peer-record.ts'
+import { decodePeerRecord, encodePeerRecord, peerPrivacyCommands } from '../access/peer-record.ts'
 import * as codec from '../codec.ts'
 import { type SeriesWrite, writeSeriesWrite } from '../names/series.ts'
 import { type NameErrorCode, nameCommands } from '../names/stored-name.ts'
@@ -98,6 +98,7 @@ export const COMMANDS = {
   'peer-admit': withPeerRecord,
   /** Begins or ends the draining of a member. */
   'peer-drain': codec.struct({ draining: codec.flag, peerId: codec.string }),
+  ...peerPrivacyCommands,
   /** Deletes the record of a removed peer. Does nothing if there is none. */
   'peer-forget': codec.struct({ peerId: codec.string }),
   'token-create': withToken,
@@ -296,6 +297,8 @@ export const KIND = {
   inSession: 6,
   reallocate: 7,
   'peer-drain': 8,
+  'peer-node': 70,
+  'peer-allow-private': 71,
   batch: 9,
   'client-join': 10,
   'token-create': 11,

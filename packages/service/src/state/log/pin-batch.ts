@@ -15,7 +15,7 @@ import type { StoredToken } from '@quorate/ports'
 import type { SessionTable } from '@quorate/raft'
 import { ownerIn } from '@quorate/rules'
 import { encodeTokenRecord } from '../access/access-token.ts'
-import { nextPeerRecord } from '../access/peer-changes.ts'
+import { nextPeerRecord, withPrivateAllowed } from '../access/peer-changes.ts'
 import { encodePeerRecord, type PeerRecord } from '../access/peer-record.ts'
 import { addToken, spendUpload, type TokenTable } from '../access/token-table.ts'
 import { cidsOf, pointsInto, type Series } from '../names/series.ts'
@@ -47,6 +47,7 @@ import type { StoredTrees } from '../trees/stored-tree.ts'
 import type { BatchAccess } from './batch-access.ts'
 import { FENCE_KEY, moveFence } from './fence.ts'
 import { type CommandOutcome, decodeResult, encodeResult, OUTCOME, refusal, type SessionResult } from './op-results.ts'
+import type { Refused } from './ops.ts'
 import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import type { DecodedOperation } from './read-op.ts'
 
@@ -254,6 +255,10 @@ export class PinBatch {
         return this.#recordPeer(index, operation.kind, operation.record)
       case 'peer-drain':
         return this.#drainPeer(index, operation.peerId, operation.draining)
+      case 'peer-node':
+        return this.#changePeer(index, operation.peerId, (record) => ({ ...record, node: operation.node }))
+      case 'peer-allow-private':
+        return this.#changePeer(index, operation.peerId, (record) => withPrivateAllowed(record, operation.isAllowed))
       case 'peer-forget':
         return this.#forgetPeer(index, operation.peerId)
       case 'token-create':
@@ -295,6 +300,17 @@ export class PinBatch {
       return this.#refused(index, 'PEER_NOT_FOUND', `cannot drain ${peerId}: it is not a member`)
     const { draining: _before, ...rest } = record
     return this.#putPeer(index, draining ? { ...rest, draining: true } : rest)
+  }
+
+  #changePeer(
+    index: number,
+    peerId: PeerIdString,
+    change: (record: PeerRecord) => PeerRecord | Refused
+  ): CommandOutcome {
+    const before = this.peers.get(peerId)
+    if (before === undefined) return this.#refused(index, 'PEER_NOT_FOUND', `${peerId} is not a member`)
+    const record = change(before)
+    return 'code' in record ? this.#refused(index, record.code, record.message) : this.#putPeer(index, record)
   }
 
   #putPeer(index: number, record: PeerRecord): CommandOutcome {

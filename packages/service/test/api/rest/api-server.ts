@@ -248,6 +248,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     remove: flat.peerRemove,
     drain: flat.peerDrain,
     undrain: flat.peerUndrain,
+    allowPrivate: async () => undefined,
     rebalance: flat.peersRebalance,
     raft: flat.peersRaft,
     transfer: flat.peersTransfer

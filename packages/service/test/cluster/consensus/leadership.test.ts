@@ -40,7 +40,14 @@ function setUp(leader: string | undefined, waitMs = 60_000, name = 'a') {
     { id, waitForLeaderTimeoutMs: waitMs }
   )
   const leadership = new Leadership(
-    { raft, rpc: rpc.asPeerRpc, consensus, peernameOf: (peer) => `${peer}-name`, admit: () => assert.fail('not used') },
+    {
+      raft,
+      rpc: rpc.asPeerRpc,
+      consensus,
+      peernameOf: (peer) => `${peer}-name`,
+      allowPrivate: async () => undefined,
+      admit: () => assert.fail('not used')
+    },
     id
   )
   return { raft, rpc, leadership }

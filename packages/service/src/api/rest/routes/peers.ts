@@ -26,6 +26,8 @@ export function peerRoutes(server: RouteServer, peer: ClusterPeer, agent: HttpAg
   server.object(routes.peerAdd, ({ body, signal }) => peer.peers.add(body.peerId, { signal }))
   server.stream(routes.peerDrain, ({ params, signal }) => peer.peers.drain(params.peer, { signal }))
   server.none(routes.peerUndrain, ({ params, signal }) => peer.peers.undrain(params.peer, { signal }))
+  server.none(routes.peerAllowPrivate, ({ params, signal }) => peer.peers.allowPrivate(params.peer, true, { signal }))
+  server.none(routes.peerForbidPrivate, ({ params, signal }) => peer.peers.allowPrivate(params.peer, false, { signal }))
   server.stream(routes.peersRebalance, ({ signal }) => peer.peers.rebalance({ signal }))
   server.stream(routes.peersRaft, ({ signal }) => peer.peers.raft({ signal }))
   server.object(routes.peersTransfer, async ({ query, signal }) => ({

@@ -5,7 +5,7 @@
 
 import { orUndefined } from '@quorate/base'
 import type { IpfsId, MultiaddrString, PeerIdString } from '@quorate/client/api'
-import type { Informer } from '@quorate/ports'
+import type { Informer, NodeKind } from '@quorate/ports'
 import { measured } from './measured.ts'
 
 export interface PingValue {
@@ -13,6 +13,8 @@ export interface PingValue {
   /** Undefined while the IPFS node is unavailable. */
   readonly ipfsId: PeerIdString | undefined
   readonly ipfsAddresses: readonly MultiaddrString[]
+  /** Undefined if the peer runs 0.26.0. */
+  readonly node?: Exclude<NodeKind, 'old-release'> | undefined
 }
 
 /** These two limits bound the size of a ping, because the latest ping of each member is kept in memory. */
@@ -23,6 +25,7 @@ export interface PingInformerInit {
   readonly peername: string
   /** Returns the ID and addresses of the IPFS node, if they are known. */
   readonly ipfsId: () => IpfsId | undefined
+  readonly node?: PingValue['node']
   readonly ttlMs: number
 }
 
@@ -32,7 +35,8 @@ export function createPingInformer(init: PingInformerInit): Informer {
     ttlMs: init.ttlMs,
     async measure() {
       const ipfs = init.ipfsId()
-      const value = formatPing({ peername: init.peername, ipfsId: ipfs?.id, ipfsAddresses: ipfs?.addresses ?? [] })
+      const { peername, node } = init
+      const value = formatPing({ peername, node, ipfsId: ipfs?.id, ipfsAddresses: ipfs?.addresses ?? [] })
       return [measured('ping', value)]
     }
   }
@@ -42,7 +46,8 @@ export function formatPing(ping: PingValue): string {
   return JSON.stringify({
     peer_name: ping.peername,
     ...(ping.ipfsId === undefined ? {} : { ipfs_id: ping.ipfsId }),
-    ipfs_addresses: ping.ipfsAddresses.slice(0, MAX_ADDRESSES)
+    ipfs_addresses: ping.ipfsAddresses.slice(0, MAX_ADDRESSES),
+    node: ping.node
   })
 }
 
@@ -53,11 +58,12 @@ export function formatPing(ping: PingValue): string {
 export function parsePing(value: string): PingValue | undefined {
   const parsed: unknown = orUndefined(() => JSON.parse(value))
   if (typeof parsed !== 'object' || parsed === null) return undefined
-  const { peer_name: peername, ipfs_id: ipfsId, ipfs_addresses: addresses } = parsed as Record<string, unknown>
+  const { peer_name: peername, ipfs_id: ipfsId, ipfs_addresses: addresses, node } = parsed as Record<string, unknown>
   return {
     peername: isText(peername) ? peername : '',
     ipfsId: isText(ipfsId) && ipfsId !== '' ? ipfsId : undefined,
-    ipfsAddresses: Array.isArray(addresses) ? addresses.filter(isText).slice(0, MAX_ADDRESSES) : []
+    ipfsAddresses: Array.isArray(addresses) ? addresses.filter(isText).slice(0, MAX_ADDRESSES) : [],
+    ...((node === 'embedded' || node === 'kubo') && { node })
   }
 }
 

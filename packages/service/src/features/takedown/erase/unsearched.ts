@@ -10,6 +10,7 @@ import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString, type PeerProblem, type Pin } from '@quorate/client/api'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { pinnedAt } from '../../../pins/copies/ask.ts'
+import { memberIn } from '../../../pins/holders.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
 import { isPart } from '../../../state/pins/removed-pin.ts'
 import { hashOfCid } from '../../../state/takedown/stored-denial.ts'
@@ -37,14 +38,15 @@ export async function refuseUnsearched(
   // pin. Storing members are never searched, so under the same rule every pin would always be in doubt. For a storing
   // member, only the pins that it holds are therefore checked.
   const isStoring = (id: PeerIdString): boolean => holders.some((one) => one.id === id && one.storing !== undefined)
-  const mayBeThere = (pin: Pin): boolean => unasked.some(({ peer }) => !isStoring(peer) || concerns(pin, peer))
+  const mayBeThere = (pin: Pin): boolean =>
+    unasked.some(({ peer }) => !isStoring(peer) || concerns(pin, memberIn(parts.members, peer)))
   // A direct pin contains only its root block.
   const mayContain = ({ mode, cid }: Pin): boolean => mode !== 'direct' || hashOfCid(cid) === hashOfCid(block)
 
   const withoutCopy = async (pins: readonly Pin[]): Promise<readonly Pin[]> => {
     let open = pins
     for (const peer of searched) {
-      const held = open.filter((pin) => concerns(pin, peer))
+      const held = open.filter((pin) => concerns(pin, memberIn(parts.members, peer)))
       if (held.length === 0) continue
       const answers = await pinnedAt(parts, peer, held, call).catch(() => {
         call.signal?.throwIfAborted()
