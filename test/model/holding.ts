@@ -73,6 +73,8 @@ export class Holding {
 
   claim(use: 'pin' | 'upload', claim: Claim, bytes: number): void {
     this[use] = claim
+    // A private pin also withdraws the owner's upload.
+    if (use === 'pin' && claim.privacy !== 'public') this.upload &&= { ...this.upload, privacy: claim.privacy }
     this.#successor &&= { ...this.#successor, pin: undefined }
     this.#bytes = Math.max(this.#bytes, bytes)
     if (!this.#keepsRemoved && this.listed === undefined) this.removed = undefined

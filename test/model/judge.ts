@@ -156,7 +156,9 @@ function checkPin(world: World, entry: Entry, pinset: readonly ShownPin[]): void
   demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
   demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
-  demand(entry.open > NOTHING || isPrivate(shown), 'leaked', `the pin of ${name} is public`)
+  // The trash of an owner is a pin that keeps its flag. `strangers.ts` checks that its content is withheld.
+  const isInOwnersTrash = entry.holdings.values().some(({ removed }) => removed && removed.privacy !== 'private')
+  demand(entry.open > NOTHING || isInOwnersTrash || isPrivate(shown), 'leaked', `the pin of ${name} is public`)
   demand(!entry.isPublished || !isPrivate(shown), 'not-public', `the pin of ${name} is private`)
   // The manual does not say which options a restore gives a pin that had several claims.
   if (world.backups.length === 0) checkOptions(entry, shown)

@@ -3,7 +3,7 @@
  * is missing from this view, so the gateway answers for it exactly as for content that the cluster does not hold.
  */
 
-import { isPrivate } from '@quorate/client/api'
+import { isWithheld } from '@quorate/client/api'
 import type { EmbeddedFeatures, StoredReadOptions } from '@quorate/ipfs'
 import { isLeafCodec, parseCid } from '@quorate/ipfs/dag'
 import type { HeldContentComponents } from './held-content.ts'
@@ -23,7 +23,7 @@ export function publicView(parts: HeldContentComponents): HeldContentComponents 
       // All blocks below a pin are served, so a direct pin must not count unless its block has no links.
       async get(cid) {
         const pin = await parts.pins.get(cid)
-        return pin && !isPrivate(pin) && (pin.mode === 'recursive' || isLeafCodec(parseCid(cid))) ? pin : undefined
+        return pin && !isWithheld(pin) && (pin.mode === 'recursive' || isLeafCodec(parseCid(cid))) ? pin : undefined
       }
     },
     connector: {

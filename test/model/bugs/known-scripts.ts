@@ -23,5 +23,7 @@ export const KNOWN_SCRIPTS: Readonly<Record<string, string>> = {
   'gate-ignores-origin': 'cluster disks=2; add item=a; lose-folder; auto-gc',
   'gate-forgets-kept-pins': 'cluster keep-removed; add item=a; rm item=a; restart lose=index; gc',
   'unpin-ends-tree': 'cluster; tree-write item=a; snapshot; tree-unpin',
-  'switch-releases-kept-root': 'cluster; tree-write item=a; tree-copies copies=1'
+  'switch-releases-kept-root': 'cluster; tree-write item=a; tree-copies copies=1',
+  'pin-publishes-tree': 'cluster; sync item=tiny; snapshot-folder',
+  'collection-withdraws-nothing': 'cluster; add item=a; tree-write item=ab; rm item=a; gc'
 }

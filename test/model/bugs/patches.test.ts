@@ -16,9 +16,12 @@ for (const [name, bug] of Object.entries({ ...BUGS, ...SIMULATED_BUGS }))
 
 it('has a script for each bug', () => assert.deepEqual(Object.keys(KNOWN_SCRIPTS), Object.keys(BUGS)))
 
-it('has at least 15 bugs in all five areas, and five races among them', () => {
+it('has at least 15 bugs in all six areas, and five races among them', () => {
   const bugs = Object.values(BUGS)
   assert.ok(bugs.length >= 15)
   assert.ok(bugs.filter(({ isRace }) => isRace).length >= 5)
-  assert.deepEqual(new Set(bugs.map(({ area }) => area)), new Set(['claims', 'mirrors', 'trash', 'gate', 'trees']))
+  assert.deepEqual(
+    new Set(bugs.map(({ area }) => area)),
+    new Set(['claims', 'mirrors', 'trash', 'gate', 'trees', 'privacy'])
+  )
 })

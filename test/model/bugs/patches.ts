@@ -12,7 +12,7 @@ export interface Patch {
 }
 
 export interface Bug extends Patch {
-  readonly area: 'claims' | 'mirrors' | 'trash' | 'gate' | 'trees'
+  readonly area: 'claims' | 'mirrors' | 'trash' | 'gate' | 'trees' | 'privacy'
   /** Whether it does harm only if two things happen at the same time. */
   readonly isRace: boolean
 }
@@ -174,6 +174,21 @@ export const BUGS: Readonly<Record<string, Bug>> = {
     'service/state/trees/tree-writes.ts',
     'if (!rootsOf(current).includes(cid)) this.#release(',
     'this.#release('
+  ),
+
+  /** A snapshot publishes its folder. */
+  'pin-publishes-tree': bug(
+    'privacy',
+    'service/pins/requests/pin-privacy.ts',
+    "if (holding !== 'private' && !isAsked) return",
+    'if (!isAsked) return'
+  ),
+  /** A block stays public after its last public pin, if a private pin keeps it. */
+  'collection-withdraws-nothing': bug(
+    'privacy',
+    'ipfs/embedded/node.ts',
+    'afterCollection: (signal) => publicity.afterCollection(signal)',
+    'afterCollection: async () => undefined'
   )
 }
 

@@ -83,6 +83,11 @@ export interface Pin extends PinOptions, s.Shape<typeof pinFields> {
    * response to that change, and is not stored.
    */
   readonly warning?: string
+  /**
+   * Set by a peer on a public pin that only the trash of an owner keeps. It is placed like any public pin, but
+   * publishes nothing. It is no part of the JSON format.
+   */
+  readonly isRemoved?: true | undefined
 }
 
 // `protected` and `private` are not part of IPFS Cluster's API, so they are written last, and only if they apply.

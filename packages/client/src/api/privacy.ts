@@ -24,3 +24,6 @@ export const isPrivateByDefault = (pin: Described): boolean =>
 
 /** Whether the content of a pin or of a claim is withheld from strangers, unless a public pin contains it too. */
 export const isPrivate = (pin: Described): boolean => pin.private ?? isPrivateByDefault(pin)
+
+/** Whether a pin or a claim publishes nothing, because it is private or its owner has removed it. */
+export const isWithheld = (pin: Described & Pick<Pin, 'isRemoved'>): boolean => pin.isRemoved ?? isPrivate(pin)

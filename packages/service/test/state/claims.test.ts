@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MalformedError } from '@quorate/base'
-import { defaultPinOptions, type Pin } from '@quorate/client/api'
+import { defaultPinOptions, isPrivate, isWithheld, type Pin } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import * as fc from 'fast-check'
 import { claimsOfMirror } from '../../src/features/datacenters/mirrors/mirror-claims.ts'
@@ -36,6 +36,17 @@ const claimedPins = fc
 const copies = ({ allocations }: Pin): number => allocations.length || PEERS.length
 
 describe('the pin of some claims', () => {
+  it('publishes nothing for the trash of an owner, but stays public for its placement', () => {
+    const removed = withClaim(undefined, { claimant: 'owner:x/trash', pin: testPin(1, { isRemoved: true }) })
+    const beside = (options: Partial<Pin>): ClaimedPin =>
+      decodeClaims(encodeClaims(withClaim(removed, { claimant: 'operators', pin: testPin(1, options) })), new Map())
+    const flagsOf = ({ pin }: ClaimedPin) => [isPrivate(pin), isWithheld(pin)]
+    assert.deepEqual(flagsOf(beside({})), [false, false])
+    assert.deepEqual(flagsOf(beside({ private: true })), [true, true])
+    assert.deepEqual(flagsOf(beside({ mode: 'direct', maxDepth: 0 })), [false, true])
+    assert.deepEqual(flagsOf(withoutClaim(beside({}), 'operators')!), [false, true])
+  })
+
   it('keeps as much as the latest claim of each holder asks for, and no more than one of them does', async () => {
     const steps = fc.array(fc.tuple(claimants, fc.option(claimedPins, { nil: undefined })), { maxLength: 12 })
     const property = fc.property(steps, (changes) => {

@@ -5,7 +5,7 @@
  */
 
 import { type AbortOptions, Deadline, untilAborted } from '@quorate/base'
-import { ApiError, type CidString, isPrivate, type PeerIdString, type Pin } from '@quorate/client/api'
+import { ApiError, type CidString, isPrivate, isWithheld, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { inlineBytes, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import type { Members, Pins } from '@quorate/ports'
@@ -93,7 +93,7 @@ export function answerPublish({ rpc, pins, connector }: PublishComponents): void
     if (!(await isPrivateHere(cid, { signal }))) return
     await pins.refresh('linearizable', { signal })
     const pin = await pins.get(cid)
-    if (pin === undefined || isPrivate(pin)) return
+    if (pin === undefined || isWithheld(pin)) return
     if (!running.has(cid) && running.size >= MAX_PUBLISHING)
       throw new ApiError('too-many-streams', `this peer is publishing ${MAX_PUBLISHING} pins. Try again later`)
     const publishing = running.getOrInsertComputed(cid, () => publish(pin).finally(() => running.delete(cid)))

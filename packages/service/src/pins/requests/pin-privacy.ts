@@ -9,6 +9,7 @@ import {
   type CidString,
   isPrivate,
   isPrivateByDefault,
+  isWithheld,
   type PeerIdString,
   type Pin,
   type PinOptions,
@@ -120,7 +121,7 @@ export class PinPrivacy {
   async #holdingOf(cid: CidString, call: AbortOptions): Promise<Holding> {
     const { state, survey } = this.#parts
     const pin = await state.get(cid)
-    if (pin?.mode === 'recursive' && !isPrivate(pin)) return 'public'
+    if (pin?.mode === 'recursive' && !isWithheld(pin)) return 'public'
     if (pin !== undefined && pin.isForeign !== true && isPrivate(pin)) {
       const { visibility } = await survey.of(cid, call)
       return visibility === 'public' ? 'public' : 'private'

@@ -8,7 +8,7 @@
  */
 
 import type { PeerIdString, Pin, PinMode } from '@quorate/client/api'
-import { isPrivate } from '@quorate/client/api'
+import { isPrivate, isWithheld } from '@quorate/client/api'
 import type { Member, PinsetChange } from '@quorate/ports'
 import { queuedOperation } from './operation.ts'
 import type { Entry } from './operation-store.ts'
@@ -51,7 +51,7 @@ export function covers(state: IpfsPinState, pin: Pick<Pin, 'mode'>): boolean {
 
 /** True if the IPFS node has the pin, and must only make it public or private. */
 export const hasOtherPrivacy = (pin: Pin, state: IpfsPinState, isPublic: boolean | undefined): boolean =>
-  state === pin.mode && isPublic === isPrivate(pin)
+  state === pin.mode && isPublic === isWithheld(pin)
 
 /** A pinset change that adds, updates or removes a single pin. */
 export type PinChange = Exclude<PinsetChange, { type: 'restored' }>
@@ -71,7 +71,7 @@ export function decideOnChange(entry: Entry, change: PinChange, peer: Peer, nowM
     // this peer's copy is already complete, queue nothing for such a change. A queued operation would make the copy
     // appear incomplete.
     const isSameRequest =
-      before?.timestampMs === pin.timestampMs && before.mode === pin.mode && isPrivate(before) === isPrivate(pin)
+      before?.timestampMs === pin.timestampMs && before.mode === pin.mode && isWithheld(before) === isWithheld(pin)
     if (isSameRequest && concerns(before, peer) && entry.held && entry.operation === undefined) return entry
     // Queue the pin even if it was pinned before, because the IPFS node may have lost it. If the node still has the
     // pin, the operation completes immediately.

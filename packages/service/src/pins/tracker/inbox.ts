@@ -7,7 +7,7 @@
 
 import { limitGarbageInSteps, Wakeup } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import { isPrivate } from '@quorate/client/api'
+import { isWithheld } from '@quorate/client/api'
 import type { StoredLease } from '@quorate/ipfs'
 import type { PinsetChange } from '@quorate/ports'
 import { lineageOf } from '../../state/pins/marks.ts'
@@ -222,7 +222,7 @@ async function decideBatch(
       type === 'pin' &&
       pin.mode === 'recursive' &&
       concerns(pin, self) &&
-      lease.isPublic !== isPrivate(pin)
+      lease.isPublic !== isWithheld(pin)
     ) {
       updates.push({ id, before, after: { operation: undefined, held: true }, leased: pin })
       continue

@@ -130,5 +130,6 @@ export class Rounds {
 /** Whether a pin needs nothing but its CID. The other pins have options that only `run.ts` passes to the node. */
 function isPlain({ pin, isRepair }: Operation): boolean {
   const isVersion = pin.pinUpdate !== undefined || lineageOf(pin) !== undefined
-  return pin.mode === 'recursive' && isRepair !== true && !isVersion && !(MIRRORED_FROM in pin.metadata)
+  const needsMore = isRepair === true || pin.isRemoved === true
+  return pin.mode === 'recursive' && !needsMore && !isVersion && !(MIRRORED_FROM in pin.metadata)
 }

@@ -5,7 +5,7 @@
 
 import { errorMessage } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import { isPrivate } from '@quorate/client/api'
+import { isWithheld } from '@quorate/client/api'
 import { IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import type { Retention } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
@@ -286,14 +286,16 @@ export class Run {
     const source = pin.metadata[MIRRORED_FROM]
     const finding = pin.pinUpdate === undefined ? this.#components.predecessorOf?.(pin, signal) : undefined
     const updateFrom = finding === undefined ? pin.pinUpdate : await finding
+    // Like a removal, this leaves the blocks to the next collection. Otherwise the node would walk all public pins now.
+    if (pin.isRemoved) await connector.embedded?.privacy?.withhold(pin.cid, { signal })
     await connector.pin(pin.cid, {
       signal,
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
-      isPrivate: isPrivate(pin),
+      isPrivate: isWithheld(pin),
       // For 0.26.0: until the cluster has privacy, the claim for a copy from elsewhere into a tree cannot say so.
-      isForeign: pin.isForeign ?? (pin.private === undefined && isTreeUpload(pin)),
+      isForeign: pin.isForeign ?? pin.isRemoved ?? (pin.private === undefined && isTreeUpload(pin)),
       updateFrom,
       // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
       lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,

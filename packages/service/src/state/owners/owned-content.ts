@@ -7,7 +7,7 @@
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import type { CidString, Pin, PinMode } from '@quorate/client/api'
+import { type CidString, isPrivate, type Pin, type PinMode } from '@quorate/client/api'
 import type { Claim, Claimant, OwnedPin, TrashEntry } from '@quorate/ports'
 import * as codec from '../codec.ts'
 import { merge, ownerClaimant, ownerOf, successorOf } from '../pins/claims.ts'
@@ -218,8 +218,10 @@ export function ending(content: OwnedContent, hasEnded: (claim: Claim) => boolea
 /**
  * Puts a removed pin into the owner's trash. If the entry has a retention period, a trash claim keeps the content until
  * `keptUntilMs`. A longer retention period of an earlier entry stays in force.
+ *
+ * @param hasPrivacy - whether `privacy-begin` has been applied, so that the claim can say that it publishes nothing
  */
-export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedContent {
+export function keeping(content: OwnedContent, entry: OwnedTrashEntry, hasPrivacy: boolean): OwnedContent {
   const claimant = ownerClaimant(content.owner, 'trash')
   const earlierMs = ownClaim(content, claimant) && content.removed?.keptUntilMs
   const keptUntilMs = Math.max(entry.keptUntilMs ?? 0, earlierMs ?? 0) || undefined
@@ -227,7 +229,8 @@ export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedCon
   if (keptUntilMs === undefined) return trashed
   // Round up, because pin records store times in whole seconds.
   const expireAtMs = Math.ceil(keptUntilMs / 1000) * 1000
-  const pin = { ...entry.pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs }
+  const withheld = hasPrivacy && (isPrivate(entry.pin) ? { private: true } : ({ isRemoved: true } as const))
+  const pin = { ...entry.pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs, ...withheld }
   return adding(trashed, { claimant, pin }, entry.bytes)
 }
 

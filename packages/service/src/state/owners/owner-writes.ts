@@ -15,6 +15,7 @@ import { merge, ownerClaimant, successorOf, supersededClaimant } from '../pins/c
 import { unmanaged } from '../pins/marks.ts'
 import { cidFromBytes, encodePin } from '../pins/pin-codec.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
+import { policyIn } from '../policy/stored-policy.ts'
 import { OWNER_PREFIX, type StateStore, type StoreWrite } from '../store/state-store.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
 import {
@@ -420,7 +421,7 @@ export class OwnerWrites {
     // was purged.
     const { keptUntilMs } = step.removal ?? {}
     if (successorOf({ claimant }) !== undefined && keptUntilMs !== undefined && rest.removed !== undefined)
-      rest = keeping(rest, { ...rest.removed, keptUntilMs })
+      rest = keeping(rest, { ...rest.removed, keptUntilMs }, policyIn(this.#batch) !== undefined)
     const planned = this.#plan(step, before, pin === own ? this.#removing(step, rest, hasEnded) : rest)
     planned.write()
     const allocations = (planned.shared?.allocations ?? []).slice(0, Math.max(0, pin.replicationFactorMax))
@@ -515,7 +516,7 @@ export class OwnerWrites {
     const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
     // Add the trash claim before removing the other claims, because a record without claims loses its `newer` and
     // `older` links.
-    return ending(keeping(before, { ...removal, pin, bytes }), hasEnded)
+    return ending(keeping(before, { ...removal, pin, bytes }, policyIn(this.#batch) !== undefined), hasEnded)
   }
 
   /**

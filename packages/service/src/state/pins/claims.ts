@@ -10,7 +10,7 @@
  */
 
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
-import { isPrivate } from '@quorate/client/api'
+import { isPrivate, isWithheld } from '@quorate/client/api'
 import type { Claim, Claimant } from '@quorate/ports'
 import { OWNERS_PRIVATE_PIN } from '@quorate/rules'
 import { withoutMarks } from './marks.ts'
@@ -141,13 +141,15 @@ const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math
 export function merge(pins: readonly Pin[]): Pin {
   const merged = pins.reduce(mergeTwo)
   // Commands from before `privacy-begin` must give the same record as in earlier releases.
-  if (pins.length === 1 || pins.every((pin) => pin.private === undefined)) return merged
-  const isPublic = pins.some((pin) => !isPrivate(pin) && pin.mode === merged.mode)
+  if (pins.length === 1 || pins.every((pin) => (pin.private ?? pin.isRemoved) === undefined)) return merged
+  const isPublic = pins.some((pin) => !isWithheld(pin) && pin.mode === merged.mode)
+  if (!isPublic && !pins.some(isPrivate)) return { ...withoutPrivacy(merged), private: false, isRemoved: true }
   const isForeign = !isPublic && pins.some((pin) => pin.isForeign === true)
   return { ...withoutPrivacy(merged), private: !isPublic, ...(isForeign && { isForeign }) }
 }
 
-export const withoutPrivacy = ({ private: _private, isForeign: _isForeign, ...pin }: Pin): Pin => pin
+export const withoutPrivacy = ({ private: _private, isForeign: _isForeign, isRemoved: _isRemoved, ...pin }: Pin): Pin =>
+  pin
 
 const mergeTwo = (first: Pin, second: Pin): Pin => ({
   ...first,
@@ -303,6 +305,7 @@ export function withOwnersClaims(
   if (after !== undefined && ended.length > 0) after = withOnly(after, ({ claimant }) => !ended.includes(claimant))
   if (before?.pin.protected !== true || keepsAllOf(after?.pin, before.pin)) return after
   const pin = { ...before.pin, metadata: withoutMarks(before.pin.metadata), expireAtMs: undefined }
+  delete pin.isRemoved
   return withClaim(after, { claimant: OPERATORS, pin })
 }
 

@@ -31,21 +31,24 @@ const PIN_TYPES: readonly PinType[] = ['pin', 'meta-pin', 'clusterdag-pin', 'sha
 
 /** The bit in the type byte that marks a protected pin. */
 const PROTECTED = 0x80
-/** The bits in the type byte for `private` and `isForeign`. They need `PRIVACY_LEVEL`. */
+/** The bits in the type byte for `private`, `isForeign` and `isRemoved`. They need `PRIVACY_LEVEL`. */
 const [PRIVATE, PUBLIC, FOREIGN] = [0x40, 0x20, 0x10]
+/** Only a private pin is foreign, and only a public pin is marked as removed, so the two share a bit. */
+const REMOVED = FOREIGN
 const TYPE_BITS = 0x0f
 
 /** An ordinary public pin has no bits, so that it has the same record in every release. */
 export function privacyBits(pin: Pin): number {
   if (pin.private === true) return PRIVATE | (pin.isForeign === true ? FOREIGN : 0)
-  return pin.private === false && isPrivateByDefault(pin) ? PUBLIC : 0
+  return (pin.private === false && isPrivateByDefault(pin) ? PUBLIC : 0) | (pin.isRemoved === true ? REMOVED : 0)
 }
 
 /** @throws {MalformedError} if `privacyBits` cannot have returned the bits */
-export function privacyOfBits(bits: number): Pick<Pin, 'private' | 'isForeign'> {
+export function privacyOfBits(bits: number): Pick<Pin, 'private' | 'isForeign' | 'isRemoved'> {
   if (bits === 0) return {}
   if (bits === PRIVATE || bits === PUBLIC) return { private: bits === PRIVATE }
   if (bits === (PRIVATE | FOREIGN)) return { private: true, isForeign: true }
+  if ((bits & ~PUBLIC) === REMOVED) return { ...privacyOfBits(bits & PUBLIC), isRemoved: true }
   throw new MalformedError(`a pin has the unknown flags ${bits}`)
 }
 
