@@ -56,7 +56,13 @@ export function privacyOfPin(
 }
 
 /** @param check - `demandNow`, unless a collection may still be needed */
-async function checkWithheld(world: World, peer: Peer, { cid, key }: Block, isLocal: boolean, check = demandNow) {
+async function checkWithheld(
+  world: World,
+  peer: Peer,
+  { cid, key }: Block,
+  isLocal: boolean,
+  check: typeof demand = demandNow
+) {
   const status = await peer.statusForStranger(cid, isLocal)
   const names = world.entries
     .filter(({ item }) => item.blocks.some((it) => it.key === key))

@@ -175,7 +175,7 @@ describe('the tuned encoders of long lists', () => {
   }
 
   it('write a pin as its declaration does', async () => {
-    const pins = valuesOf<Omit<Pin, 'warning' | 'isForeign'>>({
+    const pins = valuesOf<Omit<Pin, 'warning' | 'isForeign' | 'isRemoved'>>({
       ...shared,
       replicationFactorMin: fc.integer(),
       replicationFactorMax: fc.integer(),
