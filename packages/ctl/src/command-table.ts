@@ -49,6 +49,11 @@ const table: readonly (Subject | CommandEntry)[] = [
     file: () => import('./commands/backup.ts')
   },
   {
+    group: 'policy',
+    describe: 'The rules that every peer obeys: a private network, closed APIs, and the retention period.',
+    file: () => import('./commands/policy.ts')
+  },
+  {
     group: 'token',
     describe: 'Access tokens, with which others use the APIs of the cluster.',
     file: () => import('./commands/token.ts')

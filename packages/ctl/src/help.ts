@@ -23,7 +23,7 @@ const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   'Commands for backups': ['backup'],
   'Commands for the machines of the cluster': ['peers', 'members', 'join', 'leave', 'force-leave', 'reload', 'mirrors'],
   'Commands for monitoring': ['health', 'events', 'monitor', 'workers', 'id', 'info', 'version'],
-  'Commands for giving others access': ['token', 'owner', 'upload-url'],
+  'Commands for giving others access': ['policy', 'token', 'owner', 'upload-url'],
   'Commands for taking content down': ['deny', 'erase'],
   'Other commands': ['completion']
 }

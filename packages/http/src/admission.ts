@@ -3,11 +3,11 @@
  * and sets the CORS headers. Used by `http-listener.ts`.
  */
 
+import { isLoopbackIp } from '@quorate/base'
 import type { IncomingMessage } from 'node:http'
 import { hostname } from 'node:os'
 import type { Duplex } from 'node:stream'
 import { ApiError, UnauthorizedError } from '@quorate/client/api'
-import type { HttpApiSection } from '@quorate/config'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { AuditLog } from './audit-log.ts'
 import {
@@ -17,6 +17,7 @@ import {
   authenticate,
   authenticateToken,
   checkRights,
+  type GuardedSection,
   rememberSender,
   type Sender,
   senderOf
@@ -38,7 +39,7 @@ interface AuditLogs {
 
 export class Admission {
   readonly #endpoint: HttpEndpoint
-  readonly #config: HttpApiSection
+  readonly #config: GuardedSection
   readonly #logs: AuditLogs
   readonly #rateLimit: RateLimit
   /**
@@ -47,7 +48,7 @@ export class Admission {
    */
   readonly #ipOf = new WeakMap<Duplex, string>()
 
-  constructor(endpoint: HttpEndpoint, config: HttpApiSection, logs: AuditLogs) {
+  constructor(endpoint: HttpEndpoint, config: GuardedSection, logs: AuditLogs) {
     this.#endpoint = endpoint
     this.#config = config
     this.#logs = logs
@@ -60,24 +61,24 @@ export class Admission {
   }
 
   /** Returns the check for the requests of one listen address. */
-  checkFor(isSecure: boolean): (request: FastifyRequest, reply: FastifyReply) => Checked {
+  checkFor(isSecure: boolean, isUnix = false): (request: FastifyRequest, reply: FastifyReply) => Checked {
     const config = this.#config
     const policy: WebAccessPolicy = { ...config, section: this.#endpoint.section, hostname: hostname() }
     // The host check prevents DNS rebinding. That attack fails anyway with TLS, or if every request needs credentials
     // (see `hostRefusal`).
-    const checksHost = !isSecure && allowsAnybody(config)
+    const checksHost = (): boolean => !isSecure && allowsAnybody(config)
     let acceptedHost: string | undefined
     /**
      * Throws if the host name is not allowed. The last accepted host is cached, because nearly all requests use the
      * same host.
      */
     const checkHost = (host: string, request: IncomingMessage): void => {
-      if (!checksHost || host === acceptedHost) return
+      if (host === acceptedHost || !checksHost()) return
       const fault = hostRefusal(policy, host)
       if (fault !== undefined) throw this.#refusal(fault, request)
       acceptedHost = host
     }
-    return (request, reply) => this.#admit(policy, checkHost, request, reply)
+    return (request, reply) => this.#admit(policy, checkHost, isUnix, request, reply)
   }
 
   /**
@@ -87,6 +88,7 @@ export class Admission {
   #admit(
     policy: WebAccessPolicy,
     checkHost: (host: string, request: IncomingMessage) => void,
+    isUnix: boolean,
     request: FastifyRequest,
     reply: FastifyReply
   ): Checked {
@@ -149,6 +151,7 @@ export class Admission {
           reply.header('WWW-Authenticate', sender.challenge)
           throw new UnauthorizedError(sender.message)
         }
+        if (sender.name === '' && peer === undefined) this.#refuseWithoutPolicy(reply, isUnix)
         if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
         if (role === 'admin') this.#logs.auditLog?.watch(reply, sender)
         const acting = actingAs(sender, raw)
@@ -179,6 +182,21 @@ export class Admission {
       if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
       return admitSender(checked)
     })
+  }
+
+  /** Refuses an anonymous caller on another machine while this peer does not know whether the cluster allows it. */
+  #refuseWithoutPolicy(reply: FastifyReply, isUnix: boolean): void {
+    const access = this.#config.anonymousAccess?.()
+    if (access !== 'starting' && access !== 'local') return
+    const { raw } = reply.request
+    const { address, isForwarded } = callerOf(raw)
+    const isProxied = isForwarded === true || 'x-forwarded-for' in raw.headers || 'forwarded' in raw.headers
+    if (!isProxied && (isUnix || isLoopbackIp(address))) return
+    const why = 'it has not learned the policy of its cluster, so callers on other machines need a token'
+    if (access === 'starting')
+      throw new ApiError('not-ready', `this peer is not ready yet: ${why}`, { reason: 'starting' })
+    reply.header('WWW-Authenticate', 'Bearer')
+    throw new UnauthorizedError(`unauthorized by this peer: ${why}`)
   }
 
   /** Builds the error for a refused host or origin. It adds a hint if an untrusted proxy may be the cause. */

@@ -57,7 +57,7 @@ export interface Sender {
    */
   readonly isMirror?: boolean
   /**
-   * Checks whether the sender's access token is still valid. Set only if the sender authenticated with an access token.
+   * Checks whether the sender's access token is still valid, or for an anonymous sender, whether the API is still open.
    */
   readonly hasValidToken?: () => boolean
   /**
@@ -233,15 +233,27 @@ export const refusalOr = (error: unknown, signal: AbortSignal): unknown =>
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
 
+/**
+ * What the policy of the cluster means for callers without credentials. With `open`, the section decides. A peer that
+ * has no policy yet serves only callers on its own machine, and says `starting` while it still expects one soon.
+ */
+export type AnonymousAccess = 'open' | 'starting' | 'local' | 'closed'
+
+/** The section of an API that obeys the policy of the cluster, which can change while the API is open. */
+export type GuardedSection = HttpApiSection & { readonly anonymousAccess?: () => AnonymousAccess }
+
 /** Whether the API accepts any requests without credentials, even if only reads. */
-export const allowsAnybody = (config: HttpApiSection): boolean => anonymousRole(config) !== 'none'
+export const allowsAnybody = (config: GuardedSection): boolean => anonymousRole(config) !== 'none'
 
 /** The role of a sender without credentials. */
-export const anonymousRole = ({
+export function anonymousRole({
   anonymousRole,
-  basicAuthCredentials
-}: Pick<HttpApiSection, 'anonymousRole' | 'basicAuthCredentials'>): AccessRole | 'none' =>
-  anonymousRole === 'default' ? (basicAuthCredentials === undefined ? 'admin' : 'none') : anonymousRole
+  basicAuthCredentials,
+  anonymousAccess
+}: Pick<GuardedSection, 'anonymousRole' | 'basicAuthCredentials' | 'anonymousAccess'>): AccessRole | 'none' {
+  if (anonymousAccess?.() === 'closed') return 'none'
+  return anonymousRole === 'default' ? (basicAuthCredentials === undefined ? 'admin' : 'none') : anonymousRole
+}
 
 /**
  * Checks the credentials of a request.
@@ -252,7 +264,7 @@ export const anonymousRole = ({
  *   JSON Web Token and for an unknown access token, so that all other requests are handled synchronously
  */
 export function authenticate(
-  config: HttpApiSection,
+  config: GuardedSection,
   tokens: KnownTokens | undefined,
   request: IncomingMessage,
   tokenHeader?: string
@@ -282,7 +294,8 @@ export function authenticate(
     )
   }
   const role = anonymousRole(config)
-  if (role !== 'none') return { name: '', role }
+  if (role !== 'none')
+    return { name: '', role, ...(config.anonymousAccess && { hasValidToken: () => allowsAnybody(config) }) }
   return { message: 'unauthorized: no auth provided', challenge: [`Bearer ${REALM}`, `Basic ${REALM}`] }
 }
 

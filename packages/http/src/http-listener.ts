@@ -278,7 +278,7 @@ export class HttpListener implements Startable {
         drainMs: DRAIN_MS
       })
 
-    const admit = this.#admission.checkFor(isSecure)
+    const admit = this.#admission.checkFor(isSecure, options.isUnix)
     const ownHeaders = Object.entries(config.headers)
     app.addHook(
       'onRequest',

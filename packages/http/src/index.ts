@@ -32,6 +32,7 @@ export { answerLines, linesOfItems, linesOfPages } from './api/stream-answer.ts'
 export { isMultipart, pacerOf, readUpload } from './api/upload.ts'
 export { AuditLog } from './audit-log.ts'
 export {
+  type AnonymousAccess,
   abortWithToken,
   allowsAnybody,
   checkRole,
@@ -56,7 +57,7 @@ export { readOnClusterTime } from './expire-in.ts'
 export { type Caller, callerOf, ignoredHost, mayBeForwarded, TrustedProxies } from './forwarded.ts'
 export { checkHook, type EndpointContext, HttpListener, pathOf } from './http-listener.ts'
 export { userToken } from './json-web-token.ts'
-export { anonymousApis, openApiWarning } from './open-apis.ts'
+export { anonymousApis, areApisClosed, openApiWarning } from './open-apis.ts'
 export { askDatacenter, isPassedOn, otherDatacenter, roleOfPassedOn, withDatacenter } from './other-datacenter.ts'
 export { limitPipelining } from './pipelining.ts'
 export { RateLimit } from './rate-limit.ts'

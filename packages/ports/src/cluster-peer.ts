@@ -1,5 +1,6 @@
 /** `ClusterPeer`, the interface through which the HTTP endpoints use all the operations of a peer. */
 
+import type { PolicyApi } from './policy.ts'
 import type { AbortOptions, WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString, ClusterIdentity, MirrorDecision, PeerIdString } from '@quorate/client/api'
@@ -59,6 +60,7 @@ export interface ClusterPeer {
   readonly denials: DenialsApi
   readonly takedown: TakedownApi
   readonly mirrors: MirrorsApi
+  readonly policy: PolicyApi
   /**
    * Checks whether a pin has its minimum number of copies. For sharded content, every shard is checked. In an owner's
    * view, the minimum is the number that the owner requested.

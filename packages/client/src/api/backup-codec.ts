@@ -3,6 +3,7 @@
  * `block-frames.ts`.
  */
 
+import { policyRulesCodec } from './policy-codec.ts'
 import { BadRequestError } from './errors.ts'
 import type { Codec, JsonValue } from './json.ts'
 import type { QueryCodec } from './query.ts'
@@ -32,7 +33,9 @@ const pinsetHead = {
   /** The number of pins that follow. */
   count: s.integer,
   /** A hash of all pins with their options and allocations. */
-  version: s.text
+  version: s.text,
+  /** The rules of the cluster's policy. */
+  policy: s.optional(policyRulesCodec)
 }
 /** The header line that precedes the pins when the pinset is exported. */
 export interface PinsetHead extends s.Shape<typeof pinsetHead> {}

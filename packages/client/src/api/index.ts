@@ -101,6 +101,7 @@ export {
   sizeLimits
 } from './routes/sizes.ts'
 export { type Routes, routes } from './routes.ts'
+export * from './policy-codec.ts'
 export * from './saved-denials.ts'
 export * from './share-id.ts'
 export * from './status.ts'

@@ -5,6 +5,7 @@
  * @see https://ipfscluster.io/documentation/reference/api/
  */
 
+import { policyRoutes } from './routes/policy.ts'
 import { agentRoutes } from './routes/agent.ts'
 import { backupRoutes } from './routes/backups.ts'
 import { contentRoutes } from './routes/content.ts'
@@ -28,6 +29,7 @@ export const routes = {
   ...pinRoutes,
   ...healthRoutes,
   ...tokenRoutes,
+  ...policyRoutes,
   ...ownerRoutes,
   ...denialRoutes,
   ...nameRoutes,

@@ -3,6 +3,7 @@
  * equivalent.
  */
 
+import { policyExceptions } from '../doctor/settings.ts'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command.ts'
@@ -122,6 +123,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...slowMachines(facts),
     ...closedApis(facts),
     ...unequalSettings(facts),
+    ...policyExceptions(facts),
     ...unmirroredTrees(facts),
     ...openApis(facts),
     ...sharedHosts(facts)

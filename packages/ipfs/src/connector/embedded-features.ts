@@ -58,6 +58,11 @@ export interface EmbeddedFeatures {
    */
   setDisks?(disks: readonly DiskInit[], options?: AbortOptions): Promise<void>
   /**
+   * Moves the node to the public or the private network. A running node restarts, which ends its connections and its
+   * running calls. New calls wait. Resolves when no node runs in the other network any more, and never rejects.
+   */
+  setNetwork?(network: 'public' | 'private'): Promise<void>
+  /**
    * Replaces the list of denied content. The new list applies to all later calls, and stays in effect if the node's
    * thread restarts.
    */

@@ -12,13 +12,15 @@ import type { RunningRole } from './start-role.ts'
  */
 export async function becomeReady(
   { network, endpoints, logger }: OpenNode,
-  { parts, ipfs, metrics }: RunningRole,
+  { parts, ipfs, metrics, features }: RunningRole,
   signal: AbortSignal
 ): Promise<void> {
   const log = logger('cluster')
   log.info({ api: endpoints.apiAddresses, swarm: network.libp2p.getMultiaddrs().map(String) }, 'listening')
   try {
     const fields = await parts.waitReady(signal)
+    await features.hooks.awaitPolicy?.(signal)
+    endpoints.policy.hasStarted = true
     await metrics.introduce(signal)
     await awaitUpgrade(ipfs.connector, signal)
     signal.throwIfAborted()

@@ -25,5 +25,6 @@ export async function joinMembers(node: OpenNode, lost: string | undefined): Pro
   if (node.role === 'client') return clientRole(node, await bootstrapClient(context))
   const found = await bootstrapServer(context)
   if (found.type === 'removed') return await concludeRemoval(node, found.clusterId)
+  if (found.type === 'joined' && found.bootstrap !== undefined) endpoints.policy.found()
   return found.type === 'lost' ? { lost: found.reason } : serverRole(node, found)
 }

@@ -135,8 +135,12 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
       log: followers,
       invite: (validMs, terms) => network.invitations.create(validMs, terms),
       reload,
-      openApis: openApiWarning(config.api),
-      anonymousApis: anonymousApis(config.api),
+      get openApis() {
+        return openApiWarning(endpoints.policy.api)
+      },
+      get anonymousApis() {
+        return anonymousApis(endpoints.policy.api)
+      },
       stop: () => stopping.abort(new DOMException('this node has left the cluster', 'AbortError'))
     },
     mode
@@ -147,7 +151,9 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const gossips = config.cluster.role !== 'storing'
   const joins = gossips ? current().cluster : { ...current().cluster, startJoin: [], retryJoin: [] }
   joining = parts.adopt(keepJoined(pool, joins, logger('cluster'), isMember), (running) => running.stop())
-  if (config.cluster.autoJoin && gossips) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
+  const isPrivate = endpoints.policy.file.isPrivate || endpoints.policy.learned.isPrivate === true
+  if (config.cluster.autoJoin && gossips)
+    parts.defer(autoJoin({ config, network, pool, isPrivate, logger: logger('cluster') }))
   const joinFailed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const opened = parts.move()
   let joinCount = Number(isMember)

@@ -16,7 +16,7 @@ import { isCutShort } from '../cluster/bootstrap/recover.ts'
 import { withFormerNodes } from '../cluster/bootstrap/rejoin.ts'
 import { prepareAgentFolder } from '../node/data-folder/agent-folder.ts'
 import { loadIdentity } from '../node/data-folder/identity.ts'
-import { saveLastStart } from '../node/data-folder/last-start.ts'
+import { roleIn, saveLastStart } from '../node/data-folder/last-start.ts'
 import { lockDataFolder } from '../node/data-folder/markers.ts'
 import { describeIpfsNode } from '../node/data-folder/new-document.ts'
 import { closeStores } from '../node/data-folder/permissions.ts'
@@ -99,6 +99,9 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await using _reserve = keepReserve(options.folder, log, stopping.signal)
 
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })
+    await endpoints.policy.load((await roleIn(options.folder)) !== undefined)
+    const open = openApiWarning(endpoints.policy.api)
+    if (open !== undefined) logger('config').warn(`${open.message}. To stop this, ${open.advice}`)
     await using systemd = notifySystemd(process.env, () => endpoints.healthProblem(), log)
     const { privateKey } = identity
     const disks = new ReloadedDisks()
@@ -138,8 +141,6 @@ function prepareDevEnvironment(log: Logger): NodeJS.ProcessEnv {
 function logConfig(config: ServiceConfig, isNew: boolean, log: Logger): void {
   for (const line of isNew ? describeIpfsNode(config) : []) log.info(line)
   for (const warning of warningsOf(config)) log.warn(warning)
-  const open = openApiWarning(config.api)
-  if (open !== undefined) log.warn(`${open.message}. To stop this, ${open.advice}`)
 }
 
 async function refuseUnusableRaft(config: ServiceConfig, folder: string): Promise<void> {

@@ -23,7 +23,7 @@ export interface StartRoleComponents extends PeerComponents {
   readonly options: Pick<RunDaemonOptions, 'stats'>
   readonly disks?: ReloadedDisks
   readonly pool: Pick<Pool, 'setWaitingFor'>
-  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis' | 'serveRole'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis' | 'policy' | 'serveRole'>
 }
 
 export interface RunningRole extends AsyncDisposable, Pick<Peer, 'api' | 'metrics'> {
@@ -42,13 +42,14 @@ export async function startRole(
   startIpfs = startIpfsNode
 ): Promise<RunningRole> {
   const { config, network, endpoints, logger } = node
+  const { policy } = endpoints
   await using parts = new AsyncDisposableStack()
   // The IPFS node takes longest to start, so it is started first. The other parts are created in the meantime.
-  const ipfsNode = parts.use(await startIpfs(node.disks?.in(config) ?? config, logger('ipfs')))
+  const ipfsNode = parts.use(await startIpfs(node.disks?.in(config) ?? config, policy, logger('ipfs')))
   let metrics: Peer['metrics'] | undefined
   parts.use(node.disks?.follow(ipfsNode.connector, () => metrics?.report(config.informer.disk?.metricType ?? '')))
   const features = unopenedFeatures()
-  const names = parts.use(createNames(config, ipfsNode.connector, (id) => features.hooks.ownRecord(id)))
+  const names = parts.use(createNames(config, policy, ipfsNode.connector, (id) => features.hooks.ownRecord(id)))
   const refusing = resolvingNames(refusingConnector(ipfsNode.connector, endpoints.denyList), names)
   const ipfs = { ...ipfsNode, names, refusing, connector: resolvingNames(ipfsNode.connector, names) }
   const role = await openRole(ipfs, parts, features)
@@ -80,7 +81,7 @@ export async function startRole(
       leader,
       connector: refusing,
       names,
-      publicNodes: () => publicNodes(config, network.id, members, ipfs.swarm),
+      publicNodes: () => (policy.isPrivate ? [] : publicNodes(config, network.id, members, ipfs.swarm)),
       ipfsFailure: () => ipfs.swarm.failure()
     })
   )

@@ -3,6 +3,9 @@
  * is running. Called by `config-syntax.ts`.
  */
 
+import { parseHumanDuration, policyKeys } from '@quorate/client/api'
+import { orUndefined } from '@quorate/base'
+import { readPolicyFile } from '../node/data-folder/policy-file.ts'
 import { isDeepStrictEqual } from 'node:util'
 import { errorInLines } from '@quorate/base/printable'
 import {
@@ -149,6 +152,7 @@ async function change(
   for (const warning of warnings) io.err(`warning: ${warning}\n`)
   const changed = [...toggled, ...all.filter((key) => !isDeepStrictEqual(valueIn(before, key), valueIn(after, key)))]
   await warnOfOverrides(folder, [...inUse, ...changed], io)
+  await warnOfPolicy(folder, [...inUse, ...changed], after, io)
   const file = folderLayout(folder).config
   const done = isDeepStrictEqual(before, after) ? `${file} needed no change.` : `${file} is saved.`
   // The advice is given also if nothing has changed, because the peer may not have restarted since an earlier run.
@@ -195,4 +199,19 @@ async function warnOfOverrides(folder: string, keys: readonly ConfigKey[], io: C
     ...(overrides[name] === undefined ? [] : [`${overrides[name]} overrode ${name} when the peer last started`])
   ])
   for (const warning of new Set(warnings)) io.err(`warning: ${warning}\n`)
+}
+
+/** Warns if one of the keys is now looser than the policy of the cluster, so that it has no effect. */
+async function warnOfPolicy(folder: string, keys: readonly ConfigKey[], document: JsonObject, io: CommandIo) {
+  const { isPrivate, closeApis, keepRemovedMs = 0 } = (await readPolicyFile(folder).catch(() => undefined)) ?? {}
+  const optionFor = (key: ConfigKey): string | undefined => {
+    const value = String(valueIn(document, key))
+    if (key.name === policyKeys.isPrivate) return isPrivate === true && value !== 'private' ? '--private off' : undefined
+    if (key.name === policyKeys.keepRemovedMs)
+      return (orUndefined(() => parseHumanDuration(value)) ?? 0) < keepRemovedMs ? `--keep-removed ${value}` : undefined
+    const isOpened = /^api\.(?!gateway)\w+\.anonymous_role$/.test(key.name) && value !== 'none'
+    return isOpened && closeApis === true ? '--close-apis off' : undefined
+  }
+  for (const option of new Set(keys.flatMap((key) => optionFor(key) ?? [])))
+    io.err(`warning: the policy of the cluster is stricter. To loosen it, run \`quorate-ctl policy set ${option}\`\n`)
 }

@@ -4,6 +4,7 @@
  * features, and `agent/` runs them. `docs/design/architecture.md` describes how to add a feature.
  */
 
+import type { PeerPolicy } from '../cluster/access/peer-policy.ts'
 import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
@@ -115,6 +116,8 @@ export interface Hooks {
    * stored can be cleaned up (`takedown`). Await the result before the refusal is sent.
    */
   onRefused(refusal: RefusedUpload): unknown
+  /** Waits briefly until this peer obeys the current policy of the cluster. It never rejects (`policy`). */
+  readonly awaitPolicy?: (signal: AbortSignal) => Promise<void>
   /** Streams the events of one owner's pins (`owners`). */
   readonly ownerEvents?: OwnerEvents
   /** Finds the previous version of an owner's pin, which the shared pin does not name (`owners`). */
@@ -152,6 +155,8 @@ export interface PeerParts extends Omit<CorePeer, 'api'> {
   readonly api: ClusterPeer
   readonly features: OpenFeatures
   readonly config: ServiceConfig
+  /** Read its rules at each use, instead of the keys of `config` that they replace. */
+  readonly policy: PeerPolicy
   readonly id: PeerIdString
   readonly clusterId: string
   readonly rpc: PeerRpc

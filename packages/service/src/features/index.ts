@@ -1,5 +1,6 @@
 /** Lists all features. `agent/` opens them in the order of the list, and stops them in the reverse order. */
 
+import { policy } from './policy/index.ts'
 import type { ClusterPeer } from '@quorate/ports'
 import { backups } from './backups/index.ts'
 import { datacenters } from './datacenters/index.ts'
@@ -10,7 +11,7 @@ import { names } from './names/index.ts'
 import { owners } from './owners/index.ts'
 import { takedown } from './takedown/index.ts'
 
-export const features = [takedown, owners, names, files, datacenters, backups, moveIn] as const
+export const features = [policy, takedown, owners, names, files, datacenters, backups, moveIn] as const
 
 type MembersOf<F> = F extends Feature ? keyof Awaited<ReturnType<F['onClient']>>['api'] : never
 /** The operations that the features add to a peer. `agent/` does not compile if `ClusterPeer` has further ones. */

@@ -208,6 +208,11 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
     return this.#tables.watchNames(listener)
   }
 
+  /** Calls `listener` after each change of `policy`. @returns a function that unsubscribes the listener */
+  watchPolicy(listener: () => void): () => void {
+    return this.#tables.watchPolicy(listener)
+  }
+
   /** Calls `listener` after each change of the access tokens. @returns a function that unsubscribes the listener */
   watchTokens(listener: () => void): () => void {
     return this.#tables.watchTokens(listener)

@@ -49,11 +49,13 @@ export class StateTables {
   #series: ReadonlyMap<string, Series> = new Map()
   #fence: Uint8Array | undefined
   #policy: Uint8Array | undefined
+  #decodedPolicy: StoredPolicy | undefined
   #trees = new Map<string, StoredTree>()
   /** The ID of each tree, by the lineage of its root. */
   #lineages = new Map<string, string>()
   readonly #nameListeners = new Set<() => void>()
   readonly #tokenListeners = new Set<() => void>()
+  readonly #policyListeners = new Set<() => void>()
   /**
    * The sessions that detect repeated writes, cached in memory. `apply` changes this table before it writes the batch,
    * so the table is ahead of the database if the write fails. That is safe, because the state is not used again after a
@@ -85,7 +87,7 @@ export class StateTables {
   }
 
   policy(): StoredPolicy | undefined {
-    return this.#policy && decodePolicy(this.#policy)
+    return this.#decodedPolicy
   }
 
   trees(): StoredTrees {
@@ -100,6 +102,11 @@ export class StateTables {
   watchNames(listener: () => void): () => void {
     this.#nameListeners.add(listener)
     return () => void this.#nameListeners.delete(listener)
+  }
+
+  watchPolicy(listener: () => void): () => void {
+    this.#policyListeners.add(listener)
+    return () => void this.#policyListeners.delete(listener)
   }
 
   watchTokens(listener: () => void): () => void {
@@ -119,7 +126,7 @@ export class StateTables {
     const series = await readAll(SERIES_PREFIX, decodeSeries)
     this.#series = new Map(series.map((one) => [one.id, one]))
     this.#fence = await readKey(store.store, FENCE_KEY)
-    this.#policy = await readKey(store.store, POLICY_KEY)
+    this.#setPolicy(await readKey(store.store, POLICY_KEY))
     const trees = await readAll(TREE_PREFIX, decodeTree)
     this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
     this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
@@ -151,7 +158,7 @@ export class StateTables {
     const { pins } = batch
     this.#peers = batch.peers
     this.#fence = batch.fence
-    this.#policy = batch.policy
+    this.#setPolicy(batch.policy)
     this.#setTokens(batch.tokens)
     this.#series = pins.series
     for (const [id, tree] of pins.trees.changed) {
@@ -164,6 +171,13 @@ export class StateTables {
     this.denials.publish(batch.denials.all)
     for (const { change, index } of pins.changes) onChange(change, index)
     this.owners.publish(pins.owners)
+  }
+
+  #setPolicy(record: Uint8Array | undefined): void {
+    if (record === this.#policy) return
+    this.#policy = record
+    this.#decodedPolicy = record && decodePolicy(record)
+    for (const listener of this.#policyListeners) listener()
   }
 
   #setTokens(tokens: TokenTable): void {

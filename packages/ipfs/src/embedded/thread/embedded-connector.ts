@@ -144,6 +144,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     },
     listBlocks: (options) => thread.read('listBlocks', [], options),
     setDisks: (disks, options) => thread.setDisks(disks, options),
+    setNetwork: (network) => thread.setNetwork(network),
     setDenyList: (list) => thread.setDenyList(list.data),
     workers: (options) => workers(thread, options),
     connectSwarm: (addresses, options) => thread.connectSwarm(addresses, options)
@@ -172,6 +173,7 @@ async function putBlocks(
   blocks: BlockStream,
   options?: PutBlocksOptions
 ): Promise<{ release(): void }> {
+  if (thread.switching !== undefined) await thread.switched(options?.signal)
   const { caller } = thread
   const { copyTo, whenFull, isPublic, signal } = options ?? {}
   const { id, result } = caller.call('putBlocks', [{ copyTo, whenFull, isPublic }], {

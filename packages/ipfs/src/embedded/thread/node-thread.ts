@@ -6,7 +6,7 @@
 
 import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
-import { type AbortOptions, Backoff, errorMessage, type Logger, pause } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, type Logger, pause, untilAborted } from '@quorate/base'
 import type { AnnounceStatus, DiskInit, Embedder, SwarmOptions } from '../../connector.ts'
 import { ipfsDeadline } from '../../deadline.ts'
 import type { DenyListData } from '../../deny/deny-list.ts'
@@ -48,6 +48,8 @@ interface Running {
   /** The reason to report when the thread exits. */
   cause: string
   isReady: boolean
+  /** Whether the thread was told to stop, so that its end is no crash. */
+  isRetired?: true
   readonly started: PromiseWithResolvers<void>
   /** Resolves when the thread has ended, normally or not. */
   readonly ended: PromiseWithResolvers<void>
@@ -57,11 +59,15 @@ export class NodeThread {
   readonly packs: PackReader
   embedder: Embedder | undefined
   announceStatus: AnnounceStatus | undefined
+  /** Set while the thread is being replaced by one in the other network. */
+  switching: Promise<void> | undefined
   #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #timeoutMs: number
   readonly #removals = new Int32Array(new SharedArrayBuffer(4))
   #running: Running | undefined
+  /** Resolves when the latest thread is ready or has failed. */
+  #launched: Promise<unknown> = Promise.resolve()
   #stopping = false
   #restart: NodeJS.Timeout | undefined
   readonly #backoff = new Backoff(FIRST_RESTART_PAUSE_MS, LONGEST_RESTART_PAUSE_MS)
@@ -93,10 +99,42 @@ export class NodeThread {
   async stop(): Promise<void> {
     this.#stopping = true
     clearTimeout(this.#restart)
+    await this.switching
+    await this.#end()
+    this.packs.close()
+  }
+
+  /** See `EmbeddedFeatures.setNetwork`. */
+  setNetwork(network: EmbeddedNodeInit['network']): Promise<void> {
+    if (network !== this.#init.network) {
+      this.#init = { ...this.#init, network }
+      this.switching ??= this.#switch().finally(() => {
+        this.switching = undefined
+      })
+    }
+    return this.switching ?? Promise.resolve()
+  }
+
+  async switched(signal: AbortSignal | undefined): Promise<void> {
+    if (this.switching !== undefined) await untilAborted(this.switching, signal)
+  }
+
+  async #switch(): Promise<void> {
+    await this.#launched
+    while (this.#running !== undefined && this.#running.init.network !== this.#init.network && !this.#stopping) {
+      this.#logger.info({ network: this.#init.network }, 'restarting the embedded IPFS node in another network')
+      await this.#end()
+      this.announceStatus = undefined
+      if (!this.#stopping) await this.#relaunch()
+    }
+  }
+
+  async #end(): Promise<void> {
     const running = this.#running
     this.#running = undefined
     this.#lastFailure = 'it has been stopped'
     if (running === undefined) return
+    running.isRetired = true
     running.worker.postMessage({ type: 'stop' })
     const timeout = setTimeout(() => {
       void running.worker.terminate()
@@ -110,7 +148,6 @@ export class NodeThread {
       this.#logger.error(
         'the IPFS node waits for a disk that hangs. The process ends when the disk answers, or by SIGKILL'
       )
-    this.packs.close()
   }
 
   async #launch(): Promise<void> {
@@ -147,6 +184,7 @@ export class NodeThread {
       running.cause = error.message
     })
     worker.on('exit', () => this.#onExit(running))
+    this.#launched = running.started.promise.catch(() => undefined)
     await running.started.promise
   }
 
@@ -169,7 +207,7 @@ export class NodeThread {
     this.#running = running
     if (this.#denyList !== undefined) this.setDenyList(this.#denyList)
     // The list of disks may have changed while the thread was starting.
-    if (running.init !== this.#init) {
+    if (running.init.disks !== this.#init.disks) {
       this.setDisks(this.#init.disks ?? []).catch((error: unknown) =>
         this.#logger.error({ error: errorMessage(error) }, 'cannot change the disks')
       )
@@ -189,7 +227,7 @@ export class NodeThread {
     if (!running.isReady) {
       const message = `cannot start the embedded IPFS node in ${this.#init.folder}: ${cause}`
       running.started.reject(new IpfsUnavailableError(message))
-    } else if (!this.#stopping) this.#onCrash(running)
+    } else if (!this.#stopping && !running.isRetired) this.#onCrash(running)
   }
 
   /** Yields the pins that the node should have but lacks, as fast as a garbage collection reads them. */
@@ -214,23 +252,23 @@ export class NodeThread {
   }
 
   #scheduleRestart(): void {
-    this.#restart = setTimeout(() => {
-      this.#launch().then(
-        () => {
-          this.#logger.info('the embedded IPFS node is running again')
-          this.embedder?.onPinsLost()
-          if (this.#swarm !== undefined) this.call('connectSwarm', this.#swarm).catch(() => undefined)
-        },
-        (error: Error) => {
-          if (this.#stopping) return
-          this.#logger.error(
-            { error: error.message, restartInMs: this.#backoff.ms },
-            'cannot restart the embedded IPFS node, will try again'
-          )
-          this.#scheduleRestart()
-        }
+    this.#restart = setTimeout(() => void this.#relaunch(), this.#backoff.next())
+  }
+
+  async #relaunch(): Promise<void> {
+    try {
+      await this.#launch()
+    } catch (error) {
+      if (this.#stopping) return
+      this.#logger.error(
+        { error: (error as Error).message, restartInMs: this.#backoff.ms },
+        'cannot restart the embedded IPFS node, will try again'
       )
-    }, this.#backoff.next())
+      return this.#scheduleRestart()
+    }
+    this.#logger.info('the embedded IPFS node is running again')
+    this.embedder?.onPinsLost()
+    if (this.#swarm !== undefined) this.call('connectSwarm', this.#swarm).catch(() => undefined)
   }
 
   // --- calls ---------------------------------------------------------------------------------------------------------
@@ -246,6 +284,7 @@ export class NodeThread {
     args: ArgumentsOf<Calls[Name]>,
     options?: OptionsOf<Calls[Name]>
   ): Promise<ResultOf<Calls[Name]>> {
+    if (this.switching !== undefined) await this.switched(options?.signal)
     return this.caller.call(method, args, options).result
   }
 
@@ -257,6 +296,7 @@ export class NodeThread {
     timeoutMs = this.#timeoutMs
   ): Promise<ResultOf<Calls[Name]>> {
     using deadline = ipfsDeadline(method, timeoutMs, options?.signal)
+    if (this.switching !== undefined) await this.switched(deadline.signal)
     return await this.caller.call(method, args, { signal: deadline.signal }).result
   }
 
@@ -268,6 +308,7 @@ export class NodeThread {
     timeoutMs = this.#timeoutMs
   ): AsyncGenerator<ItemOf<Calls[Name]>> {
     using deadline = ipfsDeadline(method, timeoutMs, options?.signal)
+    if (this.switching !== undefined) await this.switched(deadline.signal)
     for await (const item of this.caller.stream(method, args, { signal: deadline.signal })) {
       deadline.pause()
       yield item

@@ -230,7 +230,8 @@ async function openCalls(
   const join = async (server: PeerIdString, returns: boolean, signal: AbortSignal): Promise<number> => {
     const addresses = libp2p.getMultiaddrs().map(String)
     const request = { peername, datacenter, addresses, process: sessions.session, holdsPins, returns, onlyStores }
-    const { session } = await rpc.call(server, rpcMethods.cluster.joinClient, request, { signal, timeoutMs })
+    const hasKubo = config.ipfsConnector.kind !== 'embedded'
+    const { session } = await rpc.call(server, rpcMethods.cluster.joinClient, { ...request, hasKubo }, { signal, timeoutMs })
     // Later reads and the update stream wait until their server has applied the log entry that added this client.
     seen.through(session)
     return session

@@ -13,7 +13,7 @@ import type { StartProgress } from './start-progress.ts'
 
 // Routes may keep a reference to these members of the peer before a role runs, so each member forwards its own calls.
 const CORE_APIS = ['health', 'pins', 'sizes', 'trash', 'content', 'blocks'] as const
-const FEATURE_APIS = ['versions', 'follows', 'owners', 'ownerClaims', 'denials', 'backup'] as const
+const FEATURE_APIS = ['versions', 'follows', 'owners', 'ownerClaims', 'denials', 'backup', 'policy'] as const
 
 /**
  * Creates the forwarding objects. While no role is running, calls throw `not-ready`, except for the calls in which a

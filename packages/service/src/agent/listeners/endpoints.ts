@@ -4,6 +4,7 @@
  * dropped during the start. Created by `run.ts`.
  */
 
+import { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { randomBytes } from 'node:crypto'
 import { type Logger, sendLimit } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
@@ -32,6 +33,7 @@ export class Endpoints implements AsyncDisposable {
   readonly registry: ServiceRegistry
   readonly denyList: CurrentList = new CurrentList()
   readonly denyFiles: DenyFiles
+  readonly policy: PeerPolicy
   readonly #init: EndpointsInit
   readonly #closing = new AbortController()
   readonly #progress = new StartProgress(this.#closing.signal)
@@ -47,7 +49,8 @@ export class Endpoints implements AsyncDisposable {
 
   constructor(init: EndpointsInit) {
     const { config, logger } = init
-    this.#init = init
+    this.policy = new PeerPolicy(config, logger('cluster'))
+    this.#init = { ...init, config: { ...config, api: this.policy.api } }
     this.denyFiles = this.#listeners.use(
       new DenyFiles(
         (tables) => this.denyList.setRules(tables),

@@ -34,7 +34,7 @@ export interface LocalAgentComponents {
   readonly log: LogFollowers
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
   readonly invite: (validMs: number, terms: InvitationTerms) => Invitation
-  readonly openApis?: AgentInfo['openApis']
+  readonly openApis?: AgentInfo['openApis'] | undefined
   readonly anonymousApis?: readonly string[]
   /** Stops the process. Called after the node has left. */
   readonly stop: () => void

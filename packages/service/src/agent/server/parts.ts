@@ -80,7 +80,8 @@ export async function openServerParts(
   const peerstorePeers = node.peerstorePeers.filter((peer) => peer !== id && network.trust.limitOf(peer) === undefined)
   const hasLimit = joined.forming && !(await isMigrated(config.folder))
   const readyTimeoutMs = hasLimit ? config.consensus.raft.waitForLeaderTimeoutMs : undefined
-  const init = { ...node, ...joined, peerstorePeers, readyTimeoutMs, signal, onEnd, connector, allocate }
+  const { policy } = node.endpoints
+  const init = { ...node, ...joined, policy, peerstorePeers, readyTimeoutMs, signal, onEnd, connector, allocate }
   const trusted = await readTrustedTime(config.folder, joined.bootstrap !== undefined)
   const replicated = parts.use(await openReplicatedState(init))
   const server = { ...replicated, allocate, isAlive, monitor, pausedFor: () => features.hooks.pausedFor() }

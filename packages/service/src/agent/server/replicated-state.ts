@@ -3,6 +3,7 @@
  * only through the returned `ReplicatedState`.
  */
 
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { AccessTokens, HttpAgent, Pins, ReplicatedPinset } from '@quorate/ports'
@@ -19,7 +20,7 @@ import { Membership } from '../../cluster/consensus/membership.ts'
 import { PrivacySwitch } from '../../cluster/consensus/privacy-switch.ts'
 import { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { Admissions, rightsInState } from '../../cluster/members/admissions.ts'
-import { answerNonMembers } from '../../cluster/members/introductions.ts'
+import { type Admission, answerNonMembers } from '../../cluster/members/introductions.ts'
 import { MembershipWatch, type Recovery } from '../../cluster/members/membership-watch.ts'
 import { PeerRecordPublisher } from '../../cluster/members/peer-record.ts'
 import { commitPrivateAllowed, recordNodes } from '../../cluster/members/private-rights.ts'
@@ -62,6 +63,7 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly onEnd: (end: RoleEnd) => void
   /** Provides the nodes that are known by gossip, in this datacenter and in others. */
   readonly agent: HttpAgent
+  readonly policy: Pick<PeerPolicy, 'keepRemovedMs'>
   /** Chooses the holders of a pin that is not replicated to all peers. */
   readonly allocate: AllocatePin
   /** The IPFS node, which reads the shard lists of IPFS Cluster's sharded content, and knows its private blocks. */
@@ -169,7 +171,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           rpc: network.rpc,
           records: state.peerRecords,
           trust,
-          admission: { isTrusted: network.isTrusted, trust, datacenter: config.cluster.datacenter }
+          admission: admissionOf(init, state)
         },
         id,
         checks
@@ -277,7 +279,7 @@ type ConsensusParts = Pick<ReplicatedState, 'raft' | 'state' | 'membership' | 'c
 
 /** Creates the parts with which this server proposes changes, and tells the network how to recognize members. */
 function startConsensus(
-  { config, network, group, logger }: ReplicatedStateInit,
+  { config, network, group, policy, logger }: ReplicatedStateInit,
   { raft, transport, grants }: RaftNode,
   state: PinsetState,
   parts: AsyncDisposableStack
@@ -302,7 +304,9 @@ function startConsensus(
     {
       id,
       waitForLeaderTimeoutMs: config.consensus.raft.waitForLeaderTimeoutMs,
-      keepRemovedMs: config.cluster.keepRemovedMs
+      get keepRemovedMs() {
+        return policy.keepRemovedMs
+      }
     }
   )
   const isServer = (peer: PeerIdString): boolean => transport.admits(peer)
@@ -316,6 +320,13 @@ function startConsensus(
   parts.defer(() => membership.stop())
   return { raft, state, membership, consensus }
 }
+
+const admissionOf = ({ network, config }: ReplicatedStateInit, state: PinsetState): Admission => ({
+  isTrusted: network.isTrusted,
+  trust: network.trust,
+  datacenter: config.cluster.datacenter,
+  rules: () => state.policy()?.rules
+})
 
 const isClientIn = (state: PinsetState, peer: PeerIdString): boolean =>
   state.peerRecords.get(peer)?.session !== undefined
@@ -350,8 +361,8 @@ function startMembership(
   watch.start()
   parts.defer(() => watch.stop())
 
-  const { sessions, isTrusted, trust } = network
-  const admission = { isTrusted, trust, datacenter: config.cluster.datacenter }
+  const { sessions } = network
+  const admission = admissionOf(init, state)
   const isClient = (peer: PeerIdString): boolean => isClientIn(state, peer)
   answerNonMembers({ rpc, raft, consensus, membership, sessions, seen, admission, isClient }, id, group.clusterId)
   const records = new PeerRecordPublisher(

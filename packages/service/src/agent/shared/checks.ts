@@ -3,8 +3,9 @@
  * other members.
  */
 
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { hash } from 'node:crypto'
-import { formatDuration } from '@quorate/client/api'
+import { formatDuration, policyKeys } from '@quorate/client/api'
 import { browserHosts, type ServiceConfig } from '@quorate/config'
 import { anonymousApis } from '@quorate/http'
 import { Checks } from '../../cluster/monitor/checks.ts'
@@ -17,8 +18,7 @@ import type { PeerComponents, RoleComponents } from './components.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 
 /** With these settings, a result depends on which server leads or is asked, unless all have the same value. */
-const sharedSettings = ({ cluster, ipfsConnector }: ServiceConfig): Record<string, string> => ({
-  'cluster.keep_removed': formatDuration(cluster.keepRemovedMs),
+const sharedSettings = ({ cluster }: ServiceConfig): Record<string, string> => ({
   'cluster.replication_factor_min': String(cluster.replicationFactorMin),
   'cluster.replication_factor_max': String(cluster.replicationFactorMax),
   'cluster.disable_repinning': String(cluster.disableRepinning),
@@ -28,8 +28,16 @@ const sharedSettings = ({ cluster, ipfsConnector }: ServiceConfig): Record<strin
   'cluster.mirrors':
     cluster.mirrors.length === 0
       ? 'none'
-      : `rules with the hash ${hash('sha256', JSON.stringify(cluster.mirrors)).slice(0, 8)}`,
-  ...(ipfsConnector.kind === 'embedded' && { 'ipfs_connector.embedded.network': ipfsConnector.network })
+      : `rules with the hash ${hash('sha256', JSON.stringify(cluster.mirrors)).slice(0, 8)}`
+})
+
+/** The rules in which this peer may differ from others until an admin has chosen, and whether Kubo is an exception. */
+const policySettings = ({ chosen, obeyed, file, learned, hasKubo }: PeerPolicy): Record<string, string> => ({
+  ...(!chosen.includes('keepRemovedMs') && { [policyKeys.keepRemovedMs]: formatDuration(file.keepRemovedMs) }),
+  ...(!chosen.includes('closeApis') && { [policyKeys.closeApis]: obeyed.closeApis ? 'closed' : 'open' }),
+  ...(!chosen.includes('isPrivate') && !hasKubo && { [policyKeys.isPrivate]: obeyed.isPrivate ? 'private' : 'public' }),
+  ...(hasKubo && learned.isPrivate === true && { [policyKeys.kubo]: 'admitted' }),
+  ...(learned.closeApis === undefined && { [policyKeys.unknown]: 'true' })
 })
 
 export function createChecks(
@@ -56,10 +64,14 @@ export function createChecks(
     ports,
     datacenters: agent?.datacenters,
     stalledPins,
-    anonymousApis: anonymousApis(config.api),
+    get anonymousApis() {
+      return anonymousApis(endpoints.policy.api)
+    },
     browserHosts: browserHosts(config),
     failedApis: endpoints.failedApis,
-    settings: sharedSettings(config),
+    get settings() {
+      return { ...sharedSettings(config), ...policySettings(endpoints.policy) }
+    },
     timeSync: syncTimer(config.folder),
     hasFaultyDenylist: () => endpoints.denyFiles.statuses().some(({ state }) => state === 'failing')
   })

@@ -40,8 +40,8 @@ export interface PeerComponents {
   readonly agent?: Agent | undefined
   /** See `OpenNode.isFirstJoin`. By default it always returns false. */
   readonly isFirstJoin?: () => boolean
-  /** The parts that outlive the role: the registry of this node's services, and the denylists. */
-  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis'>
+  /** The parts that outlive the role: the registry of this node's services, the denylists and the policy. */
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis' | 'policy'>
   readonly version: string
   readonly logger: (component: string) => Logger
 }
@@ -86,5 +86,7 @@ export function storingIn({ trust }: PeerComponents['network'], peer: PeerIdStri
   return rights === 'full' ? undefined : rights
 }
 
-/** Returns the option that adds advice to out-of-space errors. It is set only if removed pins are kept in the trash. */
-export const adviceOf = ({ cluster }: ServiceConfig) => (cluster.keepRemovedMs > 0 ? { advise: withSpaceAdvice } : {})
+/** Returns the option that adds advice to out-of-space errors. It adds none unless removed pins are kept. */
+export const adviceOf = ({ endpoints: { policy } }: PeerComponents) => ({
+  advise: (message: string) => (policy.keepRemovedMs > 0 ? withSpaceAdvice(message) : message)
+})

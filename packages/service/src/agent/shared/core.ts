@@ -60,7 +60,7 @@ export function createCore(
     { members, pins, lookUp, calls, tracker, rpc, connector, ipfsNodeOf, blockerTo, logger: logger('cluster') },
     id
   )
-  const { denyList, denyFiles, registry } = node.endpoints
+  const { denyList, denyFiles, registry, policy } = node.endpoints
   const shared = { ...sources, tracker, connector, refusing: ipfs.refusing, denyList, rpc, copies, ipfsNodeOf }
   const onlyStores = (): boolean => storingIn(network, id) !== undefined
   const onRefused = (refusal: RefusedUpload): unknown => features.hooks.onRefused(refusal)
@@ -74,7 +74,7 @@ export function createCore(
       pausedFor: () => features.hooks.pausedFor(),
       handOver: (peer, isDown) =>
         new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
-      ...adviceOf(config),
+      ...adviceOf(node),
       followerMode: config.cluster.followerMode,
       onlyStores,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
@@ -90,6 +90,7 @@ export function createCore(
     api: core.api as typeof core.api & FeatureApi,
     features,
     config,
+    policy,
     id,
     lookUp,
     swarm,

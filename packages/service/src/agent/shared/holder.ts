@@ -145,7 +145,7 @@ export function createHolder(
         return reached
       },
       predecessorOf: (pin, signal) => hooks.predecessorOf?.(pin, signal),
-      ...adviceOf(config),
+      ...adviceOf(node),
       onProblemsChanged
     },
     {

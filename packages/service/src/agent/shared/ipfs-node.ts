@@ -1,5 +1,6 @@
 /** Starts the IPFS node that the configuration selects: either the embedded node, or a connection to a Kubo daemon. */
 
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { errorMessage, forwardTo, type Logger, sendLimit } from '@quorate/base'
 import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -9,6 +10,9 @@ import { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 import type { NameResolver } from '../../features/names/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { type IpfsCounts, meterConnector } from '../../node/telemetry/metrics/metered-connector.ts'
+
+/** How long a new peer waits for the policy before it starts its IPFS node as private. This saves a restart. */
+const POLICY_WAIT_MS = 2_000
 
 export interface IpfsNode extends AsyncDisposable {
   readonly connector: IpfsConnector
@@ -23,7 +27,7 @@ export interface IpfsNode extends AsyncDisposable {
   readonly started: Promise<void>
 }
 
-export async function startIpfsNode(config: ServiceConfig, logger: Logger): Promise<IpfsNode> {
+export async function startIpfsNode(config: ServiceConfig, policy: PeerPolicy, logger: Logger): Promise<IpfsNode> {
   const { connector: metered, counts } = meterConnector(await createConnector(config, logger))
   const { ipfsConnector: section, advertised = { hosts: [], isExclusive: false } } = config
   const given = section.kind === 'embedded' ? section.announceMultiaddress : []
@@ -34,14 +38,24 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
     }
   })
   const swarm = new SwarmPeering({ connector, logger }, section.kind === 'embedded' ? 0 : section.connectSwarmsDelayMs)
+  const setNetwork = () => connector.embedded?.setNetwork?.(policy.isPrivate ? 'private' : 'public')
+  const unwatch = policy.watch(() => setNetwork()?.then(() => swarm.askSoon()))
+  const stopping = new AbortController()
+  const start = async (): Promise<void> => {
+    await policy.whenNetworkKnown(POLICY_WAIT_MS, stopping.signal)
+    await setNetwork()
+    if (!stopping.signal.aborted) await connector.start()
+  }
   return {
     connector,
     swarm,
     counts,
-    started: connector.start().catch((error: unknown) => {
+    started: start().catch((error: unknown) => {
       logger.error({ error: errorMessage(error) }, 'the IPFS node did not start, will try again')
     }),
     [Symbol.asyncDispose]: async () => {
+      stopping.abort()
+      unwatch()
       await swarm.stop()
       await connector.stop()
     }

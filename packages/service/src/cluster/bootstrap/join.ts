@@ -43,6 +43,7 @@ export interface JoinInit extends Pick<JoinRequest, 'peername' | 'session' | 'in
   /** The addresses of members, in the order in which to try them. */
   readonly addresses: readonly string[]
   readonly datacenter: string
+  readonly hasKubo?: boolean
   readonly dialTimeoutMs: number
   /** How long the contacted peer may take to find its leader and commit the change. */
   readonly answerTimeoutMs: number
@@ -104,6 +105,7 @@ async function askAt(address: string, { libp2p, rpc, logger }: JoinComponents, i
   const request = {
     peername: init.peername,
     datacenter: init.datacenter,
+    hasKubo: init.hasKubo,
     session: init.session,
     addresses: libp2p.getMultiaddrs().map(String),
     incarnation: init.incarnation,
@@ -147,6 +149,7 @@ export async function joinCluster(
       addresses: plan.addresses,
       peername: config.cluster.peername,
       datacenter: config.cluster.datacenter,
+      hasKubo: config.ipfsConnector.kind !== 'embedded',
       session: network.sessions.session,
       incarnation,
       current: current && { clusterId: current.clusterId, name: nameIn(current, network.id) },

@@ -119,6 +119,7 @@ export async function rejoinCluster(
     request: {
       peername: config.cluster.peername,
       datacenter: config.cluster.datacenter,
+      hasKubo: config.ipfsConnector.kind !== 'embedded',
       session: network.sessions.session,
       addresses: network.libp2p.getMultiaddrs().map(String),
       incarnation,

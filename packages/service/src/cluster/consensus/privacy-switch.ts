@@ -3,6 +3,7 @@
  * from then on may a command contain a pin that says whether it is private. Created by `replicated-state.ts`.
  */
 
+import { clusterClock } from '@quorate/rules'
 import { type AbortOptions, errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import { PRIVACY_LEVEL } from '../../state/feature-levels.ts'
@@ -61,7 +62,8 @@ export class PrivacySwitch implements AsyncDisposable {
 
   /** The options of a caller may have the stamp of another command, so only the signal is passed on. */
   async #begin({ signal }: AbortOptions): Promise<void> {
-    await this.#parts.consensus.commit({ kind: 'privacy-begin' }, { ...(signal && { signal }) })
+    const beganAtMs = Math.floor(clusterClock.now())
+    await this.#parts.consensus.commit({ kind: 'privacy-begin', beganAtMs }, { ...(signal && { signal }) })
   }
 
   [Symbol.asyncDispose](): Promise<void> {

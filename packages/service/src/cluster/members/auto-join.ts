@@ -30,6 +30,8 @@ export interface AutoJoinComponents {
   readonly config: ServiceConfig
   readonly network: Network
   readonly pool: Pool
+  /** Whether the IPFS node is known to be private. */
+  readonly isPrivate: boolean
   readonly logger: Logger
 }
 
@@ -38,15 +40,13 @@ export interface AutoJoinComponents {
  *
  * @returns a function that stops the discovery
  */
-export function autoJoin({ config, network, pool, logger }: AutoJoinComponents): () => Promise<void> {
+export function autoJoin({ config, network, pool, isPrivate, logger }: AutoJoinComponents): () => Promise<void> {
   const { secret, autoJoinName: name, autoJoinBootstrap } = config.cluster
   const { libp2p, privateKey } = network
   const tasks = new Tasks()
   const { signal } = tasks
   const joining = new Set<string>()
 
-  const { ipfsConnector } = config
-  const isPrivate = ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private'
   if (isPrivate && secret !== undefined) {
     const dht =
       autoJoinBootstrap.length === 0

@@ -4,6 +4,7 @@
  * to peers that are not members. Registered by `agent/server/replicated-state.ts`.
  */
 
+import type { ClusterRules } from '../../state/policy/stored-policy.ts'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { type PeersSeen, peerOf, type Raft } from '@quorate/raft'
 import type { OpResult } from '../../state/log/ops.ts'
@@ -28,18 +29,25 @@ export interface Admission {
   readonly trust?: Pick<Trust, 'limitOf'>
   /** The name of this peer's datacenter. */
   readonly datacenter: string
+  readonly rules?: () => ClusterRules | undefined
 }
+
+/** Returns why the policy forbids a peer to be a member with Kubo, or undefined if it allows that. */
+export const kuboRefusal = (rules: ClusterRules | undefined, peer: PeerIdString): string | undefined =>
+  rules?.isPrivate === true && !rules.kuboPeers.includes(peer)
+    ? `the cluster is private, and the Kubo of ${peer} could give its content to strangers. Use the embedded IPFS node, or have an admin run: quorate-ctl policy set --admit-kubo ${peer}`
+    : undefined
 
 /**
  * Checks that a peer may join the cluster.
  *
- * @throws {ApiError} if the peer is not invited, is not trusted, or is in another datacenter
+ * @throws {ApiError} if the peer is not invited, is not trusted, is in another datacenter, or must not use Kubo
  */
 export function checkApplicant(
-  { isTrusted, trust, datacenter }: Admission,
+  { isTrusted, trust, datacenter, rules }: Admission,
   self: PeerIdString,
   peer: PeerIdString,
-  applicant: { readonly peername: string; readonly datacenter: string }
+  applicant: { readonly peername: string; readonly datacenter: string; readonly hasKubo?: boolean | undefined }
 ): void {
   if (trust?.limitOf(peer) === 'uninvited') throw new ApiError('bad-request', notInvited(peer))
   if (!isTrusted(peer)) {
@@ -48,6 +56,8 @@ export function checkApplicant(
   }
   const { peername, datacenter: theirs } = applicant
   if (theirs !== datacenter) throw new ApiError('bad-request', wrongDatacenter(peername, theirs, datacenter))
+  const refusal = applicant.hasKubo === true ? kuboRefusal(rules?.(), peer) : undefined
+  if (refusal !== undefined) throw new ApiError('bad-request', refusal)
 }
 
 export const wrongDatacenter = (name: string, theirs: string, ours: string): string =>

@@ -19,6 +19,7 @@ const { peer, cluster, pins, tracker, monitor, health, ipfs } = rpcMethods
  * peer can call.
  */
 const erasures = { listed: { name: 'Erasures.listed' }, progress: { name: 'Erasures.progress' } }
+const policy = { read: { name: 'Policy.read' }, report: { name: 'Policy.report' } }
 
 const names = (...methods: readonly Pick<RpcMethod, 'name'>[]): ReadonlySet<string> =>
   new Set(methods.map(({ name }) => name))
@@ -46,7 +47,8 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     tracker.check,
     monitor.push,
     ipfs.publish,
-    erasures.listed
+    erasures.listed,
+    policy.read
   )
 }
 
@@ -61,6 +63,7 @@ export const CALLS_TO: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     health.links,
     health.check,
     erasures.progress,
+    policy.report,
     ...Object.values(tracker),
     ...Object.values(ipfs)
   )

@@ -180,6 +180,7 @@ export const rpcMethods = {
         addresses: multiaddrs,
         process: session,
         holdsPins: z.boolean(),
+        hasKubo: z.boolean().optional(),
         returns: z.boolean(),
         /** The calling peer expects to be a storing member. The servers decide whether it is one. */
         onlyStores: z.boolean().optional()

@@ -1,5 +1,6 @@
 /** Schemas and size limits that are shared by the requests and responses in `methods.ts`. */
 
+import { MAX_KUBO_PEERS } from '../../state/policy/stored-policy.ts'
 import { orUndefined } from '@quorate/base'
 import {
   contentStates,
@@ -233,6 +234,7 @@ export const datacenter = z.string().max(64)
 export const joiner = {
   peername,
   datacenter,
+  hasKubo: z.boolean().optional(),
   addresses: multiaddrs,
   /** The session of the calling process, to detect a second process with the same identity. */
   session,
@@ -333,6 +335,18 @@ export const warnings = z.array(z.tuple([z.string(), cid]))
 /** Whether a change concerns a pin that the API does not list. See `Hidden` in `ports/src/pins.ts`. */
 const hidden = z.enum(['now', 'already']).optional()
 
+/** `PolicyRules` */
+export const policyRules = z.object({
+  isPrivate: z.boolean().optional(),
+  closeApis: z.boolean().optional(),
+  keepRemovedMs: count.optional()
+})
+/** `ClusterRules` */
+export const clusterRules = policyRules.extend({
+  chosen: z.array(z.string().max(32)).max(8).readonly(),
+  kuboPeers: z.array(peerId).max(MAX_KUBO_PEERS).readonly()
+})
+
 /** One row of `Cluster.follow` or `Pins.changes`. It describes what has changed since the previous row. */
 export const followed = z.object({
   /** The server has applied the log up to this index. */
@@ -343,6 +357,7 @@ export const followed = z.object({
   foundingId: z.string().max(128).optional(),
   /** True if the cluster is invitation-only. */
   inviteOnly: z.boolean().optional(),
+  policy: clusterRules.optional(),
   /**
    * The changed pins. `Cluster.follow` sends only pins that the calling peer holds or held before the change.
    * `Pins.changes` sends all pins.

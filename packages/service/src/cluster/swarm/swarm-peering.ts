@@ -271,6 +271,11 @@ export class SwarmPeering {
     }
   }
 
+  /** Reads the addresses of the IPFS node again at once, because it may have restarted. */
+  askSoon(): void {
+    if (this.#asking !== undefined && !this.#stopping.signal.aborted) void this.#ask(ASK_TIMEOUT_MS)
+  }
+
   async #ask(timeoutMs: number): Promise<void> {
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(timeoutMs)])
     try {
@@ -284,6 +289,7 @@ export class SwarmPeering {
       if (!this.#stopping.signal.aborted) this.#report(errorMessage(error))
     }
     if (this.#stopping.signal.aborted) return
+    clearTimeout(this.#asking)
     this.#asking = setTimeout(
       () => void this.#ask(ASK_TIMEOUT_MS),
       this.#lastId?.id === undefined ? ASK_FIRST_MS : ASK_INTERVAL_MS

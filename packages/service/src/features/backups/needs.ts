@@ -7,6 +7,7 @@ export type Peer = Pick<
   | 'api'
   | 'features'
   | 'config'
+  | 'policy'
   | 'id'
   | 'clusterId'
   | 'rpc'

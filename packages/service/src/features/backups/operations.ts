@@ -1,7 +1,7 @@
 /** Implements the API operations through which a backup reads the cluster and a restore writes to it. */
 
 import { threadTurns } from '@quorate/base'
-import { ApiError, type Pin } from '@quorate/client/api'
+import { ApiError, type Pin, strictestRules } from '@quorate/client/api'
 import type { BackupApi, BackupState, RefusedUpload } from '@quorate/ports'
 import { guardWrites } from '../../api/operations/guard-writes.ts'
 import { ManyCopies } from '../../pins/copies/many-copies.ts'
@@ -32,7 +32,9 @@ export function backupOperations(peer: Peer, backupState: BackupState): BackupAp
       async function* lines(): AsyncGenerator<readonly string[]> {
         for await (const page of threadTurns.pace(records())) yield page.map(lineOf)
       }
-      return { ...rest, lines }
+      // Until the cluster has a policy, the file of this peer stands in for it.
+      const { learned, obeyed, isDecided } = peer.policy
+      return { ...rest, lines, policy: isDecided ? { ...obeyed, ...strictestRules(learned, {}) } : obeyed }
     },
     extra: (kind, signal) => extras[kind](signal),
     async stored(cids, signal, owners = []) {

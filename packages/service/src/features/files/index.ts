@@ -88,7 +88,7 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
       }
     }),
     draft(tree, signal) {
-      const keepMs = tree.keepMs ?? config.cluster.keepRemovedMs
+      const keepMs = tree.keepMs ?? peer.policy.keepRemovedMs
       return openDraft({ connector, denyList, keepMs }, tree, signal)
     },
     refuseDenied({ edits, isRewrite }) {
@@ -107,7 +107,6 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
 /** @param answer - registers the handlers of the calls that depend on the role */
 function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeatureParts<Api> {
   const parts = { ...peer, link }
-  const { ipfsConnector } = peer.config
   const rollbacks = new Rollbacks(parts)
   return {
     start() {
@@ -123,7 +122,7 @@ function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeaturePar
           rollbacks.rollBack(tree, { ...options, signal }, (change) =>
             new TreeFiles(parts, tree).send(change, { signal })
           ),
-        isPublic: ipfsConnector.kind !== 'embedded' || ipfsConnector.network === 'public',
+        get isPublic() { return !peer.policy.isPrivate },
         async setRetention(tree, keepMs, call) {
           peer.refuseIfReadOnly()
           await link.keep(tree, keepMs, call)

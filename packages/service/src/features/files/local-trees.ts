@@ -104,7 +104,7 @@ export class LocalTrees implements TreeLink {
   #recordOf(tree: string): TreeRecord {
     const { state, holders } = this.#parts
     const stored = treeIn(state.trees(), tree)
-    const { current, revision, bytes, keepMs = Math.ceil(this.#parts.config.cluster.keepRemovedMs) } = stored
+    const { current, revision, bytes, keepMs = this.#parts.policy.keepRemovedMs } = stored
     const roots = { root: current?.root ?? EMPTY_ROOT, outerRoot: current?.outer }
     return {
       tree,

@@ -342,6 +342,7 @@ export const KIND = {
   'tree-commit': 59,
   'owner-count': 60,
   'privacy-begin': 61,
+  'policy-set': 70,
   'tree-public': 62
 } as const
 

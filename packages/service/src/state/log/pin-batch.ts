@@ -29,7 +29,7 @@ import {
 } from '../names/stored-name.ts'
 import type { StoredOwner } from '../owners/stored-owner.ts'
 import { linkedKeys, PinWrites } from '../pins/pin-writes.ts'
-import { POLICY_KEY } from '../policy/stored-policy.ts'
+import { POLICY_KEY, setRules } from '../policy/stored-policy.ts'
 import {
   NAME_PREFIX,
   PEER_PREFIX,
@@ -236,7 +236,10 @@ export class PinBatch {
       case 'tree-public':
         return this.pins.trees.perform(index, operation)
       case 'privacy-begin':
-        this.pins.trees.beginPrivacy(index)
+        this.pins.trees.beginPrivacy(index, operation.beganAtMs)
+        return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
+      case 'policy-set':
+        setRules(this.#access, index, operation)
         return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       case 'fence':
         moveFence(this.#access, index, operation.to)

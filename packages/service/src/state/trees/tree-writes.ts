@@ -24,7 +24,7 @@ import {
 } from '../pins/claims.ts'
 import { LINEAGE, lineageFor } from '../pins/marks.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
-import { policyIn, putPolicy } from '../policy/stored-policy.ts'
+import { NO_RULES, policyIn, putPolicy } from '../policy/stored-policy.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
 import {
   encodePurged,
@@ -103,9 +103,9 @@ export class TreeWrites {
   }
 
   /** Applies `privacy-begin`. The claims of trees must say that they are private, because others can inherit them. */
-  beginPrivacy(index: number): void {
+  beginPrivacy(index: number, beganAtMs: number): void {
     if (policyIn(this.#batch) !== undefined) return
-    putPolicy(this.#batch, index, { hasPrivateContent: false })
+    putPolicy(this.#batch, index, { beganAtMs, rules: NO_RULES, hasPrivateContent: false })
     for (const id of this.ids()) this.#claimAgain(index, this.get(id))
   }
 

@@ -12,10 +12,9 @@ import { Republisher } from './republisher.ts'
 const LEADER_TIMEOUT_MS = 2_000
 
 export function createOwnNames(
-  { id, rpc, config, connector, loggerFor }: Peer,
+  { id, rpc, policy, connector, loggerFor }: Peer,
   { state, consensus, pins, isLeader }: Server
 ): { ownNames: LocalNames; republisher: Republisher } {
-  const routing = nameRoutingOf(config, connector)
   const announcements = async (options: AbortOptions): Promise<ReadonlyMap<PeerIdString, Announcement>> => {
     const leader = consensus.leader()
     if (leader === undefined || leader === id) return republisher.announcements()
@@ -25,13 +24,14 @@ export function createOwnNames(
   const ownNames = new LocalNames({
     state,
     consensus,
-    routing,
+    get routing() { return nameRoutingOf(policy, connector) },
     announcements,
     catchUp: (options) =>
       consensus.withLeader('read the names', options, (_leader, signal) => consensus.readBarrier({ signal })),
     refresh: (options) => pins.refresh('default', options)
   })
-  const republisher = new Republisher({ state, names: ownNames, routing, isLeader, logger: loggerFor('names') })
+  const republisher = new Republisher({
+ state, names: ownNames, get routing() { return nameRoutingOf(policy, connector) }, isLeader, logger: loggerFor('names') })
   rpc.handleStream(nameMethods.announcements, async function* () {
     yield* republisher.announcements()
   })

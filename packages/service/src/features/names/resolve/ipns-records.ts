@@ -22,7 +22,7 @@ const MAX_PUT_RECORDS = 1000
 export type NameRouting = Pick<IpfsConnector, 'getNameRecords' | 'putNameRecord'>
 
 export class IpnsRecords {
-  readonly #routing: NameRouting | undefined
+  readonly #routing: () => NameRouting | undefined
   readonly #cache: LookupCache<NameRecord>
   /**
    * The records that callers have submitted. They are kept outside the cache, so that lookups of other names cannot
@@ -30,8 +30,8 @@ export class IpnsRecords {
    */
   readonly #put = new Map<PeerIdString, NameRecord>()
 
-  /** @param routing - undefined if the IPFS node is on a private network */
-  constructor(routing: NameRouting | undefined, stopping: AbortSignal) {
+  /** @param routing - returns undefined while the IPFS node is on a private network */
+  constructor(routing: () => NameRouting | undefined, stopping: AbortSignal) {
     this.#routing = routing
     const lookUp = (key: string, signal: AbortSignal) => this.#lookUp(key, signal)
     this.#cache = new LookupCache({ lookUp, timeoutMs: LOOKUP_TIMEOUT_MS, stopping })
@@ -71,7 +71,7 @@ export class IpnsRecords {
     this.#put.set(key, record)
     this.#cache.set(key, answerOf(record))
     using deadline = new Deadline(PUBLISH_TIMEOUT_MS, signal)
-    await this.#routing?.putNameRecord?.(key, record.bytes, { signal: deadline.signal }).catch((cause: unknown) => {
+    await this.#routing()?.putNameRecord?.(key, record.bytes, { signal: deadline.signal }).catch((cause: unknown) => {
       const message = `this peer serves the record of ${key}, but could not publish it: ${errorMessage(cause)}`
       throw new ApiError('ipfs-timeout', message, { cause })
     })
@@ -88,10 +88,10 @@ export class IpnsRecords {
   async #lookUp(key: PeerIdString, signal: AbortSignal): Promise<Answer<NameRecord>> {
     const found: NameRecord[] = []
     let reason =
-      this.#routing === undefined
+      this.#routing() === undefined
         ? 'this peer has no IPNS record of it, and a private node asks no DHT or router'
         : 'no IPNS record was found'
-    for (const bytes of (await this.#routing?.getNameRecords?.(key, { signal })) ?? []) {
+    for (const bytes of (await this.#routing()?.getNameRecords?.(key, { signal })) ?? []) {
       try {
         found.push(await verifyRecord(key, bytes))
       } catch (error) {

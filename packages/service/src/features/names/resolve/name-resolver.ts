@@ -41,12 +41,13 @@ export class NameResolver implements Names, Disposable {
   readonly #own: OwnRecords
   readonly #links: LookupCache<ContentPath>
 
-  constructor({ routing, dnsServers, own = () => undefined }: NameResolverInit) {
+  constructor(init: NameResolverInit) {
+    const { dnsServers, own = () => undefined } = init
     this.#own = own
     const stopping = this.#stopping.signal
     // Each running lookup adds a listener to this signal, so turn off Node's warning about many listeners.
     setMaxListeners(0, stopping)
-    this.#records = new IpnsRecords(routing, stopping)
+    this.#records = new IpnsRecords(() => init.routing, stopping)
     const lookUp = (domain: string, signal: AbortSignal) => lookUpDnslink(domain, dnsServers, signal)
     this.#links = new LookupCache({ lookUp, timeoutMs: DNS_TIMEOUT_MS, stopping })
   }

@@ -1,5 +1,6 @@
 /** Creates a peer's resolver for `/ipns/` names, and connects it to the IPFS node. Called by `agent/start-role.ts`. */
 
+import type { PeerPolicy } from '../../../cluster/access/peer-policy.ts'
 import { forwardTo } from '@quorate/base'
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
@@ -8,12 +9,13 @@ import type { NameRouting } from './ipns-records.ts'
 import { NameResolver, type OwnRecords } from './name-resolver.ts'
 
 /** Returns the access to the DHT and the routers, or undefined if the IPFS node is on a private network. */
-export function nameRoutingOf({ ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameRouting | undefined {
-  return ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private' ? undefined : connector
+export function nameRoutingOf({ isPrivate }: PeerPolicy, connector: IpfsConnector): NameRouting | undefined {
+  return isPrivate ? undefined : connector
 }
 
-export function createNames(config: ServiceConfig, connector: IpfsConnector, own: OwnRecords): NameResolver {
-  return new NameResolver({ routing: nameRoutingOf(config, connector), dnsServers: config.cluster.dnsServers, own })
+export function createNames(config: ServiceConfig, policy: PeerPolicy, connector: IpfsConnector, own: OwnRecords): NameResolver {
+  return new NameResolver({
+ get routing() { return nameRoutingOf(policy, connector) }, dnsServers: config.cluster.dnsServers, own })
 }
 
 /**

@@ -55,9 +55,9 @@ export interface SigningNames extends Pick<OwnNames, 'get'> {
 export class LocalVersions implements VersionStore {
   readonly #writer: SeriesWriter
   readonly #names: SigningNames
-  readonly #keepsRemoved: boolean
+  readonly #keepsRemoved: () => boolean
 
-  constructor(writer: SeriesWriter, names: SigningNames, keepsRemoved = false) {
+  constructor(writer: SeriesWriter, names: SigningNames, keepsRemoved = () => false) {
     this.#keepsRemoved = keepsRemoved
     this.#writer = writer
     this.#names = names
@@ -134,7 +134,7 @@ export class LocalVersions implements VersionStore {
       .filter((other) => other.cid !== cid)
       .slice((keep || series.keep) - 1)
       .filter((other) => !isNamed(others, other.cid, series))
-    const contents = this.#keepsRemoved
+    const contents = this.#keepsRemoved()
       ? []
       : await Array.fromAsync(leaving, (one) => state.owners.content(owner, one.cid))
     return contents.reduce((sum, content) => sum + (content?.claims.length === 1 ? content.bytes : 0), 0)

@@ -12,7 +12,7 @@ import { LocalVersions } from './local-versions.ts'
 import { SeriesWriter } from './series-writer.ts'
 
 export function createSeries(
-  { api, features, resolver, refusing, denyList, config }: Peer,
+  { api, features, resolver, refusing, denyList, policy }: Peer,
   server: Server,
   ownNames: LocalNames
 ) {
@@ -20,7 +20,7 @@ export function createSeries(
   const copiesOf = (cid: CidString, call: AbortOptions, owner: string | undefined) =>
     (owner === undefined ? api : api.ofOwner(owner)).copiesOf(cid, call)
   const { measure, stop } = measuredFollows(api)
-  const versions = new LocalVersions(writer, ownNames, config.cluster.keepRemovedMs > 0)
+  const versions = new LocalVersions(writer, ownNames, () => policy.keepRemovedMs > 0)
   // A name that is restored at once must not find its old list. If this fails, the leader removes the list later.
   ownNames.onRemoved = (id, call) => versions.tidy(call, [id]).catch(() => undefined)
   const follows = new LocalFollows({

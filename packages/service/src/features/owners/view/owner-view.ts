@@ -51,6 +51,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string, ofFeatures:
     backup: only(owner),
     health: only(owner),
     mirrors: only(owner),
+    policy: only(owner),
     denials: only(owner),
     takedown: only(owner),
     owners: only(owner),
