@@ -58,6 +58,7 @@ describe('a private cluster', { skip: withoutKubo }, () => {
     const ipfshttp = { node_multiaddress: memberKubo.api, connect_swarms_delay: '0s' }
     await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ipfs_connector: { ipfshttp } }))
     await server.start().ready()
+    await server.admitKubo(member)
     await other.start(['--bootstrap', server.address]).ready()
   })
   after(() => parts.disposeAsync())

@@ -183,6 +183,7 @@ it('keeps a wasteful owner within the bound on disk space', async (t) => {
     }
     for (const one of peers) await one.stop()
     await Promise.all(peers.map((one) => one.start([], { CLUSTER_KEEPREMOVED: '0s' }).ready()))
+    assert.equal((await peer.ctl('policy', 'set', '--keep-removed', '0s')).code, 0)
     // A restart forgets the unused blocks of a tree, which then stay until a garbage collection.
     await peer.client.repoGc()
     await peer.client.files.keep(0, { owner: 'eve' })

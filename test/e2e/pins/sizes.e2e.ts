@@ -26,6 +26,7 @@ it('shows the same sizes through each peer, whichever node has measured them', {
   })
   peers.push(server, client)
   await server.start().ready()
+  await server.admitKubo(client)
   await client.start(['--bootstrap', server.address]).ready()
   // An earlier pin would go to the other peer, and stay there when it is made again.
   for (const name of ['tag:group', 'freespace'])

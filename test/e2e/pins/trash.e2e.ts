@@ -31,6 +31,7 @@ before(async () => {
   ])
   peers = [server, client]
   await server.start().ready()
+  if (kubo) await server.admitKubo(client)
   await client.start(['--bootstrap', server.address]).ready()
 })
 after(async () => {
@@ -93,8 +94,9 @@ async function collect(content: Buffer): Promise<readonly boolean[]> {
 }
 
 async function restart(keep: string): Promise<void> {
+  assert.equal((await server.ctl('policy', 'set', '--keep-removed', keep)).code, 0)
   await server.stop('SIGKILL')
-  await server.start([], { CLUSTER_KEEPREMOVED: keep }).ready()
+  await server.start().ready()
   await until('both peers answer', async () => {
     const { peerMap } = await server.client.statusCount()
     return peers.every(({ id }) => peerMap[id]?.error === '')

@@ -3,6 +3,7 @@
  * test owns its daemons and `cleanUp` ends whatever is left, by pid.
  */
 
+import { routes } from '@quorate/client'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
@@ -328,6 +329,11 @@ export class Daemon {
   /** The exit code and output of `ctl` against this peer. */
   ctl(...args: string[]): Promise<Finished> {
     return run(this.programs.ctl, ['--host', `/ip4/${this.host}/tcp/${this.apiPort}`, ...args])
+  }
+
+  /** Lets a peer with Kubo join this peer's cluster, which is private unless a test says otherwise. */
+  async admitKubo({ id }: Pick<Daemon, 'id'>): Promise<void> {
+    await this.client.call(routes.policySet, { body: { admitKubo: [id] } })
   }
 
   async remove(): Promise<void> {

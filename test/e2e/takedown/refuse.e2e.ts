@@ -170,6 +170,7 @@ before(async () => {
     places.map((place) => initPeer(place, place === 'kubo' ? ['--ipfs', kubo!.api] : []))
   )
   await holder!.start().ready()
+  for (const client of clients) await holder!.admitKubo(client)
   await Promise.all(clients.map((client) => client.start(['--client', '--bootstrap', holder!.address]).ready()))
   await add(SITE, { 'cid-version': '0' })
   await add([{ path: 'large', content: LARGE }])

@@ -61,6 +61,7 @@ before(async () => {
     await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ipfs_connector: { ipfshttp } }))
   }
   await server.start().ready()
+  if (kubo !== undefined) await server.admitKubo(other)
   await Promise.all([client, other].map((peer) => peer.start(['--bootstrap', server.address]).ready()))
   await succeed(server, 'owner', 'create', 'blog')
   blog = createClient({ baseUrl: server.api, owner: 'blog' })

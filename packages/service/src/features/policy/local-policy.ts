@@ -118,7 +118,7 @@ export class LocalPolicy implements PolicyApi {
   async #kuboMembers(signal: AbortSignal): Promise<string[]> {
     const found = await this.#ofEach(this.#parts.members.list(), async (member) => {
       const report = await this.#report(member, signal).catch(() => undefined)
-      return report?.hasKubo === false ? [] : [member.id]
+      return (report?.hasKubo ?? member.node !== 'embedded') ? [member.id] : []
     })
     return found.flat()
   }
@@ -136,7 +136,7 @@ export class LocalPolicy implements PolicyApi {
           return { ...known, hasKubo, obeys: obeyed, error: error || (isBehind ? 'it has not learned the policy yet' : '') }
         } catch (error) {
           signal.throwIfAborted()
-          return { ...known, hasKubo: false, error: errorMessage(error) }
+          return { ...known, hasKubo: member.node === 'kubo', error: errorMessage(error) }
         }
       }
     }
