@@ -149,6 +149,7 @@ describe('a member that only stores, and says what it likes', () => {
           'Pins.refresh',
           'Pins.replacements',
           'Pins.search',
+          'Policy.read',
           'Tracker.check',
           'Tracker.status'
         ]

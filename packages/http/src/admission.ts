@@ -3,10 +3,10 @@
  * and sets the CORS headers. Used by `http-listener.ts`.
  */
 
-import { isLoopbackIp } from '@quorate/base'
 import type { IncomingMessage } from 'node:http'
 import { hostname } from 'node:os'
 import type { Duplex } from 'node:stream'
+import { isLoopbackIp } from '@quorate/base'
 import { ApiError, UnauthorizedError } from '@quorate/client/api'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { AuditLog } from './audit-log.ts'

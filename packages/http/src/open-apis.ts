@@ -52,8 +52,12 @@ export const anonymousApis = (api: ServiceConfig['api']): string[] =>
 
 /** Returns whether at least one API is on, and none of them accepts a caller without credentials. */
 export function areApisClosed(api: ServiceConfig['api']): boolean {
-  const on = (Object.keys(NAMES) as ApiName[]).flatMap((name) => api[name] ?? []).filter((one) => addressesOf(one).length > 0)
-  return on.length > 0 && on.every((section) => anonymousRole({ basicAuthCredentials: undefined, ...section }) === 'none')
+  const on = (Object.keys(NAMES) as ApiName[])
+    .flatMap((name) => api[name] ?? [])
+    .filter((one) => addressesOf(one).length > 0)
+  return (
+    on.length > 0 && on.every((section) => anonymousRole({ basicAuthCredentials: undefined, ...section }) === 'none')
+  )
 }
 
 const addressesOf = (section: NonNullable<ServiceConfig['api'][ApiName]>): readonly string[] =>

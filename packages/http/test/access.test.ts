@@ -19,6 +19,7 @@ import {
   peerA
 } from '../../service/test/api/rest/api-server.ts'
 import { memoryTokens } from '../../service/test/api/rest/memory-tokens.ts'
+import type { AnonymousAccess } from '../src/authenticate.ts'
 
 const start = (config: Partial<HttpApiSection> = {}, tokens = memoryTokens()): Promise<ApiServer> =>
   ApiServer.start({}, config, undefined, undefined, tokens)
@@ -50,6 +51,30 @@ describe('access to an API', () => {
     assert.equal((await server.ask('GET', '/id', bearer(texts.get('read')!))).status, 200)
     assert.equal((await server.ask('POST', `/pins/${cidV0}`, bearer(texts.get('pin')!))).status, 200)
     assert.equal((await server.ask('DELETE', `/peers/${peerA}`, bearer(texts.get('admin')!))).status, 204)
+  })
+
+  it('follows the policy of the cluster while the API is open', async () => {
+    let access: AnonymousAccess = 'starting'
+    const tokens = memoryTokens()
+    const section = { anonymousRole: 'default', anonymousAccess: () => access } as const
+    await using server = await start(section, tokens)
+    const { token } = await tokens.create({ name: 'a', role: 'read', expireAtMs: undefined })
+    const callers = [{}, { headers: { 'X-Forwarded-For': '192.0.2.1' } }, bearer(token)]
+    const expected = {
+      starting: [200, 503, 200],
+      local: [200, 401, 200],
+      closed: [401, 401, 200],
+      open: [200, 200, 200]
+    }
+    for (const [name, statuses] of Object.entries(expected)) {
+      access = name as AnonymousAccess
+      const answers = await Promise.all(callers.map((caller) => server.ask('GET', '/id', caller)))
+      assert.deepEqual(
+        answers.map(({ status }) => status),
+        statuses,
+        name
+      )
+    }
   })
 
   it('ends when a token is revoked or expires', async () => {

@@ -1,6 +1,5 @@
 /** `ClusterPeer`, the interface through which the HTTP endpoints use all the operations of a peer. */
 
-import type { PolicyApi } from './policy.ts'
 import type { AbortOptions, WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString, ClusterIdentity, MirrorDecision, PeerIdString } from '@quorate/client/api'
@@ -13,6 +12,7 @@ import type { ClusterHealth } from './monitor.ts'
 import type { OwnNames } from './names.ts'
 import type { OwnerClaims, OwnersApi } from './owners.ts'
 import type { PinsApi, SizesApi } from './pins.ts'
+import type { PolicyApi } from './policy.ts'
 import type { DenialsApi, TakedownApi } from './takedown.ts'
 import type { AuditApi, TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'

@@ -3,7 +3,6 @@
  * test owns its daemons and `cleanUp` ends whatever is left, by pid.
  */
 
-import { routes } from '@quorate/client'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
@@ -12,7 +11,7 @@ import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createClient, type QuorateClient } from '@quorate/client'
+import { createClient, type QuorateClient, routes } from '@quorate/client'
 import { isSimulating, kernel } from '../../platform/scheduler.ts'
 import { SetupError } from './setup-error.ts'
 

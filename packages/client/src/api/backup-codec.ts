@@ -3,9 +3,9 @@
  * `block-frames.ts`.
  */
 
-import { policyRulesCodec } from './policy-codec.ts'
 import { BadRequestError } from './errors.ts'
 import type { Codec, JsonValue } from './json.ts'
+import { policyRulesCodec } from './policy-codec.ts'
 import type { QueryCodec } from './query.ts'
 import type { ParamsCodec } from './route.ts'
 import { queryFlag, queryOf } from './routes/query-of.ts'

@@ -5,11 +5,11 @@ import * as s from './shape.ts'
 
 const rules = {
   /** Whether the IPFS nodes stay out of the public network. */
-  isPrivate: s.named('private', s.optional(s.boolean)),
+  isPrivate: s.named('private', s.optional(s.orUndefined(s.boolean))),
   /** Whether all APIs except the gateway need a token or a password. */
-  closeApis: s.optional(s.boolean),
+  closeApis: s.optional(s.orUndefined(s.boolean)),
   /** The shortest retention period for the content of removed pins. */
-  keepRemovedMs: s.optional(s.integer)
+  keepRemovedMs: s.optional(s.orUndefined(s.integer))
 }
 /** A missing rule is undecided, or in a change stays as it is. */
 export interface PolicyRules extends s.Shape<typeof rules> {}

@@ -5,7 +5,6 @@
  * @see https://ipfscluster.io/documentation/reference/api/
  */
 
-import { policyRoutes } from './routes/policy.ts'
 import { agentRoutes } from './routes/agent.ts'
 import { backupRoutes } from './routes/backups.ts'
 import { contentRoutes } from './routes/content.ts'
@@ -17,6 +16,7 @@ import { nodeRoutes } from './routes/node.ts'
 import { ownerRoutes } from './routes/owners.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinRoutes } from './routes/pins.ts'
+import { policyRoutes } from './routes/policy.ts'
 import { syncRoutes } from './routes/sync.ts'
 import { tokenRoutes } from './routes/tokens.ts'
 import { uploadRoutes } from './routes/uploads.ts'

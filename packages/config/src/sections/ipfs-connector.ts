@@ -55,7 +55,7 @@ export const embeddedShape = {
   network: choice(
     ['public', 'private'],
     'public',
-    'A `public` node takes part in the public IPFS network and can fetch content from there. A `private` node connects only to the IPFS nodes of this cluster. A `private` node serves content only to this cluster and to other datacenters that have permission.'
+    'A `public` node takes part in the public IPFS network and can fetch content from there. A `private` node connects only to the IPFS nodes of this cluster. A `private` node serves content only to this cluster and to other datacenters that have permission. The node is also private if the [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) says so.'
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],

@@ -3,7 +3,6 @@
  * equivalent.
  */
 
-import { policyExceptions } from '../doctor/settings.ts'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command.ts'
@@ -27,7 +26,7 @@ import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
 import { replacedMembers } from '../doctor/replaced-members.ts'
-import { unequalSettings, unmirroredTrees } from '../doctor/settings.ts'
+import { policyExceptions, unequalSettings, unmirroredTrees } from '../doctor/settings.ts'
 import { sharedHosts } from '../doctor/shared-hosts.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'

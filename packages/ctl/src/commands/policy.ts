@@ -33,7 +33,8 @@ const layoutValue = (value: boolean | number): string =>
 function layoutRule(policy: ClusterPolicy, name: PolicyRuleName): string {
   const value = policy[name]
   const source = policy.chosen[name] === undefined ? 'from the files of the members' : 'chosen by an admin'
-  const text = value === undefined ? 'undecided until all members are upgraded and running' : `${layoutValue(value)} (${source})`
+  const text =
+    value === undefined ? 'undecided until all members are upgraded and running' : `${layoutValue(value)} (${source})`
   return `${OPTIONS[name]}:`.padEnd(14) + text
 }
 

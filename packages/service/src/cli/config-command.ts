@@ -3,11 +3,10 @@
  * is running. Called by `config-syntax.ts`.
  */
 
-import { parseHumanDuration, policyKeys } from '@quorate/client/api'
-import { orUndefined } from '@quorate/base'
-import { readPolicyFile } from '../node/data-folder/policy-file.ts'
 import { isDeepStrictEqual } from 'node:util'
+import { orUndefined } from '@quorate/base'
 import { errorInLines } from '@quorate/base/printable'
+import { parseHumanDuration, policyKeys } from '@quorate/client/api'
 import {
   applySettings,
   type ConfigKey,
@@ -36,6 +35,7 @@ import { ConfigError } from '@quorate/config/errors'
 import { editConfig, readOwnConfig } from '../node/data-folder/edit-config.ts'
 import { readLastStart } from '../node/data-folder/last-start.ts'
 import { folderLayout } from '../node/data-folder/paths.ts'
+import { readPolicyFile } from '../node/data-folder/policy-file.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
 import { UsageError } from '../node/terminal/values.ts'
 import { readSettingOptions, splitPair } from './setting-options.ts'
@@ -206,7 +206,8 @@ async function warnOfPolicy(folder: string, keys: readonly ConfigKey[], document
   const { isPrivate, closeApis, keepRemovedMs = 0 } = (await readPolicyFile(folder).catch(() => undefined)) ?? {}
   const optionFor = (key: ConfigKey): string | undefined => {
     const value = String(valueIn(document, key))
-    if (key.name === policyKeys.isPrivate) return isPrivate === true && value !== 'private' ? '--private off' : undefined
+    if (key.name === policyKeys.isPrivate)
+      return isPrivate === true && value !== 'private' ? '--private off' : undefined
     if (key.name === policyKeys.keepRemovedMs)
       return (orUndefined(() => parseHumanDuration(value)) ?? 0) < keepRemovedMs ? `--keep-removed ${value}` : undefined
     const isOpened = /^api\.(?!gateway)\w+\.anonymous_role$/.test(key.name) && value !== 'none'

@@ -4,7 +4,6 @@
  * features, and `agent/` runs them. `docs/design/architecture.md` describes how to add a feature.
  */
 
-import type { PeerPolicy } from '../cluster/access/peer-policy.ts'
 import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
@@ -32,6 +31,7 @@ import type { ClientChecks } from '../client-role/client-checks.ts'
 import type { Feed } from '../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../client-role/follower.ts'
 import type { ServerCalls } from '../client-role/server-calls.ts'
+import type { PeerPolicy } from '../cluster/access/peer-policy.ts'
 import type { FoundingIdRecorder } from '../cluster/consensus/founding-id.ts'
 import type { PrivacySwitch } from '../cluster/consensus/privacy-switch.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'

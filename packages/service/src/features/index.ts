@@ -1,6 +1,5 @@
 /** Lists all features. `agent/` opens them in the order of the list, and stops them in the reverse order. */
 
-import { policy } from './policy/index.ts'
 import type { ClusterPeer } from '@quorate/ports'
 import { backups } from './backups/index.ts'
 import { datacenters } from './datacenters/index.ts'
@@ -9,6 +8,7 @@ import { files } from './files/index.ts'
 import { moveIn } from './move-in/index.ts'
 import { names } from './names/index.ts'
 import { owners } from './owners/index.ts'
+import { policy } from './policy/index.ts'
 import { takedown } from './takedown/index.ts'
 
 export const features = [policy, takedown, owners, names, files, datacenters, backups, moveIn] as const

@@ -231,7 +231,12 @@ async function openCalls(
     const addresses = libp2p.getMultiaddrs().map(String)
     const request = { peername, datacenter, addresses, process: sessions.session, holdsPins, returns, onlyStores }
     const hasKubo = config.ipfsConnector.kind !== 'embedded'
-    const { session } = await rpc.call(server, rpcMethods.cluster.joinClient, { ...request, hasKubo }, { signal, timeoutMs })
+    const { session } = await rpc.call(
+      server,
+      rpcMethods.cluster.joinClient,
+      { ...request, hasKubo },
+      { signal, timeoutMs }
+    )
     // Later reads and the update stream wait until their server has applied the log entry that added this client.
     seen.through(session)
     return session

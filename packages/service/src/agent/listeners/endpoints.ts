@@ -4,7 +4,6 @@
  * dropped during the start. Created by `run.ts`.
  */
 
-import { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { randomBytes } from 'node:crypto'
 import { type Logger, sendLimit } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
@@ -14,6 +13,7 @@ import { type AuditLog, readBudget, requestBudget } from '@quorate/http'
 import type { AnswerRequest } from '@quorate/ports'
 import { createRestApi } from '../../api/rest/rest-api.ts'
 import { serveLocalTokens } from '../../cluster/access/local-token.ts'
+import { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { formatEndpoint } from '../../cluster/network/port-probe.ts'
 import { CurrentList, DenyFiles } from '../../features/takedown/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'

@@ -3,7 +3,6 @@
  * only through the returned `ReplicatedState`.
  */
 
-import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { AccessTokens, HttpAgent, Pins, ReplicatedPinset } from '@quorate/ports'
@@ -11,6 +10,7 @@ import type { Raft } from '@quorate/raft'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
 import { createClientChecks } from '../../client-role/client-checks.ts'
 import { clusterTokens, spendOnServer } from '../../cluster/access/cluster-tokens.ts'
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { configuresInviteOnly } from '../../cluster/access/trust.ts'
 import { resetMissingDigest } from '../../cluster/consensus/digest-reset.ts'
 import { createFences } from '../../cluster/consensus/fences.ts'

@@ -3,11 +3,11 @@
  * other members.
  */
 
-import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { hash } from 'node:crypto'
 import { formatDuration, policyKeys } from '@quorate/client/api'
 import { browserHosts, type ServiceConfig } from '@quorate/config'
 import { anonymousApis } from '@quorate/http'
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { Checks } from '../../cluster/monitor/checks.ts'
 import { PortChecks } from '../../cluster/monitor/port-checks.ts'
 import { syncTimer } from '../../cluster/monitor/time-sync.ts'

@@ -14,6 +14,7 @@ import type {
 } from '@quorate/ports'
 import type { EventHubComponents } from '../../api/events/event-hub.ts'
 import type { PinMover } from '../../api/operations/peers.ts'
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import type { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import type { PeerParts } from '../../features/feature.ts'
@@ -87,6 +88,6 @@ export function storingIn({ trust }: PeerComponents['network'], peer: PeerIdStri
 }
 
 /** Returns the option that adds advice to out-of-space errors. It adds none unless removed pins are kept. */
-export const adviceOf = ({ endpoints: { policy } }: PeerComponents) => ({
+export const adviceOf = (policy: Pick<PeerPolicy, 'keepRemovedMs'>) => ({
   advise: (message: string) => (policy.keepRemovedMs > 0 ? withSpaceAdvice(message) : message)
 })

@@ -74,7 +74,7 @@ export function createCore(
       pausedFor: () => features.hooks.pausedFor(),
       handOver: (peer, isDown) =>
         new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
-      ...adviceOf(node),
+      ...adviceOf(policy),
       followerMode: config.cluster.followerMode,
       onlyStores,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,

@@ -35,7 +35,7 @@ export interface Holder {
 
 /** Creates the pin tracker, and tells the tracker and the IPFS node which copies must be kept. */
 export function createHolder(
-  { config, network, logger }: PeerComponents,
+  { config, network, endpoints, logger }: PeerComponents,
   { connector, swarm }: IpfsNode,
   sources: RoleComponents,
   { hooks }: OpenFeatures,
@@ -145,7 +145,7 @@ export function createHolder(
         return reached
       },
       predecessorOf: (pin, signal) => hooks.predecessorOf?.(pin, signal),
-      ...adviceOf(node),
+      ...adviceOf(endpoints.policy),
       onProblemsChanged
     },
     {

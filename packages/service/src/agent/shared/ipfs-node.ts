@@ -1,10 +1,10 @@
 /** Starts the IPFS node that the configuration selects: either the embedded node, or a connection to a Kubo daemon. */
 
-import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { errorMessage, forwardTo, type Logger, sendLimit } from '@quorate/base'
 import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { clusterClock } from '@quorate/rules'
+import type { PeerPolicy } from '../../cluster/access/peer-policy.ts'
 import { offeredForIpfs } from '../../cluster/network/ipfs-addresses.ts'
 import { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 import type { NameResolver } from '../../features/names/index.ts'

@@ -3,9 +3,9 @@
  * from then on may a command contain a pin that says whether it is private. Created by `replicated-state.ts`.
  */
 
-import { clusterClock } from '@quorate/rules'
 import { type AbortOptions, errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
+import { clusterClock } from '@quorate/rules'
 import { PRIVACY_LEVEL } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'

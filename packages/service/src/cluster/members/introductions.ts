@@ -4,10 +4,10 @@
  * to peers that are not members. Registered by `agent/server/replicated-state.ts`.
  */
 
-import type { ClusterRules } from '../../state/policy/stored-policy.ts'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { type PeersSeen, peerOf, type Raft } from '@quorate/raft'
 import type { OpResult } from '../../state/log/ops.ts'
+import type { ClusterRules } from '../../state/policy/stored-policy.ts'
 import { notInvited, type Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
 import type { JoinAnswer, Membership } from '../consensus/membership.ts'

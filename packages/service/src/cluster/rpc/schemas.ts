@@ -1,6 +1,5 @@
 /** Schemas and size limits that are shared by the requests and responses in `methods.ts`. */
 
-import { MAX_KUBO_PEERS } from '../../state/policy/stored-policy.ts'
 import { orUndefined } from '@quorate/base'
 import {
   contentStates,
@@ -24,6 +23,7 @@ import { MAX_PEERNAME_BYTES } from '@quorate/config'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
+import { MAX_KUBO_PEERS } from '../../state/policy/stored-policy.ts'
 import { followedNames } from './followed-names.ts'
 
 export const peerId = z.string().min(1).max(128)

@@ -71,7 +71,7 @@ export const files = {
 } satisfies Feature<Api, Peer, Server>
 
 function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueue {
-  const { connector, denyList, config } = peer
+  const { connector, denyList } = peer
   return new TreeQueue({
     trees: () => server.state.trees(),
     consensus: server.consensus,
@@ -122,7 +122,9 @@ function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeaturePar
           rollbacks.rollBack(tree, { ...options, signal }, (change) =>
             new TreeFiles(parts, tree).send(change, { signal })
           ),
-        get isPublic() { return !peer.policy.isPrivate },
+        get isPublic() {
+          return !peer.policy.isPrivate
+        },
         async setRetention(tree, keepMs, call) {
           peer.refuseIfReadOnly()
           await link.keep(tree, keepMs, call)

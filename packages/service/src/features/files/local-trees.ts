@@ -37,7 +37,7 @@ import type { TreeQueue } from './queue.ts'
 const BARRIER_MS = 15_000
 
 export interface LocalTreesComponents
-  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'config'>,
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'policy'>,
     Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks' | 'privacySwitch'> {
   readonly holders: TreeHolders
   readonly queue: TreeQueue

@@ -62,7 +62,8 @@ export class Learner {
     const { id, policy } = this.#peer
     const strict = Object.fromEntries(Object.entries(strictestRules(this.#heard, {})).filter(([, value]) => value))
     const rules = strictestRules({ ...policy.learned, ...strictestRules(confirmed, {}) }, strict)
-    const admitsKubo = this.#heard.isPrivate === undefined ? policy.learned.admitsKubo : this.#heard.kuboPeers.includes(id)
+    const admitsKubo =
+      this.#heard.isPrivate === undefined ? policy.learned.admitsKubo : this.#heard.kuboPeers.includes(id)
     policy.learn({ ...rules, ...(admitsKubo === true && { admitsKubo }) })
   }
 

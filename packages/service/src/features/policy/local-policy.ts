@@ -133,7 +133,12 @@ export class LocalPolicy implements PolicyApi {
           const isBehind = policyRuleNames.some((name) => (rules[name] ?? learned[name]) !== learned[name])
           if (isBehind && isSaved && performance.now() < endMs && (await pause(ASK_AGAIN_MS, signal))) continue
           const error = isSaved ? '' : 'it cannot save the policy: its disk fails, or it runs an older release'
-          return { ...known, hasKubo, obeys: obeyed, error: error || (isBehind ? 'it has not learned the policy yet' : '') }
+          return {
+            ...known,
+            hasKubo,
+            obeys: obeyed,
+            error: error || (isBehind ? 'it has not learned the policy yet' : '')
+          }
         } catch (error) {
           signal.throwIfAborted()
           return { ...known, hasKubo: member.node === 'kubo', error: errorMessage(error) }
@@ -142,7 +147,9 @@ export class LocalPolicy implements PolicyApi {
     }
     return {
       ...strictestRules(rules, {}),
-      chosen: Object.fromEntries(policyRuleNames.flatMap((name) => (rules.chosen.includes(name) ? [[name, rules[name]]] : []))),
+      chosen: Object.fromEntries(
+        policyRuleNames.flatMap((name) => (rules.chosen.includes(name) ? [[name, rules[name]]] : []))
+      ),
       kuboPeers: rules.kuboPeers,
       members: await this.#ofEach(this.#parts.members.list(), describe)
     }

@@ -3,8 +3,8 @@
  * `PRIVACY_LEVEL`. Until then, no pin says whether it is private, because release 0.26.0 could not read that.
  */
 
-import { type PolicyRules, policyRuleNames, strictestRules } from '@quorate/client/api'
 import { ByteReader } from '@quorate/base'
+import { type PolicyRules, policyRuleNames, strictestRules } from '@quorate/client/api'
 import * as codec from '../codec.ts'
 import type { BatchAccess } from '../log/batch-access.ts'
 import { OUTCOME } from '../log/op-results.ts'

@@ -24,14 +24,23 @@ export function createOwnNames(
   const ownNames = new LocalNames({
     state,
     consensus,
-    get routing() { return nameRoutingOf(policy, connector) },
+    get routing() {
+      return nameRoutingOf(policy, connector)
+    },
     announcements,
     catchUp: (options) =>
       consensus.withLeader('read the names', options, (_leader, signal) => consensus.readBarrier({ signal })),
     refresh: (options) => pins.refresh('default', options)
   })
   const republisher = new Republisher({
- state, names: ownNames, get routing() { return nameRoutingOf(policy, connector) }, isLeader, logger: loggerFor('names') })
+    state,
+    names: ownNames,
+    get routing() {
+      return nameRoutingOf(policy, connector)
+    },
+    isLeader,
+    logger: loggerFor('names')
+  })
   rpc.handleStream(nameMethods.announcements, async function* () {
     yield* republisher.announcements()
   })

@@ -71,10 +71,12 @@ export class IpnsRecords {
     this.#put.set(key, record)
     this.#cache.set(key, answerOf(record))
     using deadline = new Deadline(PUBLISH_TIMEOUT_MS, signal)
-    await this.#routing()?.putNameRecord?.(key, record.bytes, { signal: deadline.signal }).catch((cause: unknown) => {
-      const message = `this peer serves the record of ${key}, but could not publish it: ${errorMessage(cause)}`
-      throw new ApiError('ipfs-timeout', message, { cause })
-    })
+    await this.#routing()
+      ?.putNameRecord?.(key, record.bytes, { signal: deadline.signal })
+      .catch((cause: unknown) => {
+        const message = `this peer serves the record of ${key}, but could not publish it: ${errorMessage(cause)}`
+        throw new ApiError('ipfs-timeout', message, { cause })
+      })
   }
 
   /**

@@ -1,10 +1,10 @@
 /** Creates a peer's resolver for `/ipns/` names, and connects it to the IPFS node. Called by `agent/start-role.ts`. */
 
-import type { PeerPolicy } from '../../../cluster/access/peer-policy.ts'
 import { forwardTo } from '@quorate/base'
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { PeerPolicy } from '../../../cluster/access/peer-policy.ts'
 import type { NameRouting } from './ipns-records.ts'
 import { NameResolver, type OwnRecords } from './name-resolver.ts'
 
@@ -13,9 +13,19 @@ export function nameRoutingOf({ isPrivate }: PeerPolicy, connector: IpfsConnecto
   return isPrivate ? undefined : connector
 }
 
-export function createNames(config: ServiceConfig, policy: PeerPolicy, connector: IpfsConnector, own: OwnRecords): NameResolver {
+export function createNames(
+  config: ServiceConfig,
+  policy: PeerPolicy,
+  connector: IpfsConnector,
+  own: OwnRecords
+): NameResolver {
   return new NameResolver({
- get routing() { return nameRoutingOf(policy, connector) }, dnsServers: config.cluster.dnsServers, own })
+    get routing() {
+      return nameRoutingOf(policy, connector)
+    },
+    dnsServers: config.cluster.dnsServers,
+    own
+  })
 }
 
 /**
