@@ -12,7 +12,7 @@
 import { Deadline, invariant, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { IpfsPinOptions, Lease, LeaseEnd, PinCheck, PinPrivacy, PinProgress } from '../../connector.ts'
-import { assertHashKnown, builtInBytes, parseCid, unpackCid } from '../../dag/cids.ts'
+import { assertHashKnown, blockKey, builtInBytes, parseCid, unpackCid } from '../../dag/cids.ts'
 import { checkDag, requirePin } from '../../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../../dag/links.ts'
 import type { NodeSet } from '../../dag/multihash-set.ts'
@@ -98,13 +98,14 @@ export class Pinner {
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<void> {
-    const { pins, publicity } = this.#parts
+    const { blocks, pins, publicity } = this.#parts
     const cid = parseCid(cidString)
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
-    // A lease leaves a public pin public, because its write may fail.
-    if (options.isPrivate === true && options.withLease === undefined && pins.isPublic(cid))
-      await publicity.withdraw(cid)
+    // A lease leaves a public pin public, because its write may fail. A public pin that was cancelled or removed has
+    // left only its labels.
+    const wasPublic = (): boolean => pins.isPublic(cid) || blocks.labels.get(blockKey(cid)) === 'public'
+    if (options.isPrivate === true && options.withLease === undefined && wasPublic()) await publicity.withdraw(cid)
     await this.#pin(cid, options, signal, onProgress)
   }
 

@@ -59,7 +59,8 @@ export type PinChange = Exclude<PinsetChange, { type: 'restored' }>
 /** Combines two successive changes of the same CID into one change with the same effect. */
 export function mergeChanges(first: PinChange | undefined, second: PinChange): PinChange {
   if (first === undefined || second.type === 'unpin') return second
-  const before = first.type === 'pin' ? first.before : undefined
+  // A pin that was public in between needs an operation, because the gateway may have made its blocks public meanwhile.
+  const before = first.type === 'pin' && isWithheld(first.pin) === isWithheld(second.pin) ? first.before : undefined
   return { type: 'pin', pin: second.pin, ...(before && { before }) }
 }
 
