@@ -150,6 +150,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Erasures.progress': { cid, index: 1 },
     'Trees.read': { tree: '', isLinearizable: true, after: 1 },
     'Trees.list': { after: 1 },
+    'Trees.published': { after: 1 },
     'Trees.plan': { tree: '', after: 1 },
     'Trees.claim': { claim: { tree: 'nobody', cid, bytes: 1, durationMs: 1000, placed: [] }, after: 1 },
     'Trees.release': { tree: '', cid, after: 1 },

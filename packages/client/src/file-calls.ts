@@ -8,6 +8,7 @@ import type {
   FileVersion,
   FindStep,
   LostTree,
+  PublishedPins,
   PurgedFiles,
   RemovedFile,
   RestoredFile,
@@ -163,6 +164,11 @@ export class FileCalls {
   /** Lists the trees of the operators and of all owners whose current version is lost, but that have an older one. */
   lost(options: AbortOptions = {}): AsyncGenerator<LostTree> {
     return this.#send.stream(routes.filesLost, {}, {}, options)
+  }
+
+  /** Lists the public pins that share blocks with a private tree. It needs the role `admin`. */
+  async published(options: AbortOptions = {}): Promise<PublishedPins> {
+    return await this.#send.object(routes.filesPublished, {}, {}, options)
   }
 
   /** Takes a tree that `lost` lists back to its older version. Without `to`, it only describes the rollback. */

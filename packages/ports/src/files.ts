@@ -12,6 +12,7 @@ import type {
   LostTree,
   PeerIdString,
   PinOptions,
+  PublishedPins,
   PurgedFiles,
   RestoredPin,
   SyncedVersion,
@@ -228,6 +229,8 @@ export interface TreesApi {
   list(call?: AbortOptions): Promise<readonly TreeRoots[]>
   /** Lists the trees whose current version no reachable peer can complete, and of which a peer has an older version. */
   lost(call?: AbortOptions): AsyncIterable<LostTree>
+  /** Lists the public pins that share blocks with a private tree. It answers within seconds, and may be incomplete. */
+  published(call?: AbortOptions): Promise<PublishedPins>
   /** Sets the retention period for later removals. Undefined selects `cluster.keep_removed`. */
   setRetention(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<TreeState>
   /** Makes a tree public or private, with its past. */

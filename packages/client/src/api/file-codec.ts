@@ -158,6 +158,27 @@ const lostTree = {
 export interface LostTree extends s.Shape<typeof lostTree> {}
 export const lostTreeCodec: Codec<LostTree> = s.object('lost tree', lostTree)
 
+export const MAX_PUBLISHED_PINS = 100
+
+const publishedPin = {
+  cid: s.cid,
+  name: s.text,
+  /** The owner of the pin, or an empty string for the operators. */
+  owner: s.text,
+  /** Whether the pin is from before the cluster had private content. Otherwise its root is a folder of a tree. */
+  isOld: s.named('old', s.boolean)
+}
+export interface PublishedPin extends s.Shape<typeof publishedPin> {}
+
+const publishedPins = {
+  /** The public pins that share blocks with a private tree. */
+  pins: s.list(s.object('published pin', publishedPin)),
+  /** Why the list may be incomplete. Empty if it is complete. */
+  unfinished: s.text
+}
+export interface PublishedPins extends s.Shape<typeof publishedPins> {}
+export const publishedPinsCodec: Codec<PublishedPins> = s.object('published pins', publishedPins)
+
 const treeRollback = {
   ...lostTree,
   ...treeVersion,

@@ -25,6 +25,7 @@ import { type Finding, fine, listNames, note, problem, unknown } from '../doctor
 import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
+import { publishedPins } from '../doctor/published.ts'
 import { replacedMembers } from '../doctor/replaced-members.ts'
 import { policyExceptions, unequalSettings, unmirroredTrees } from '../doctor/settings.ts'
 import { sharedHosts } from '../doctor/shared-hosts.ts'
@@ -118,6 +119,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
+    ...publishedPins(facts),
     ...denylists(facts),
     ...slowMachines(facts),
     ...closedApis(facts),

@@ -19,6 +19,7 @@ import {
   type NodeCheck,
   type PeerInfo,
   type PeerMetric,
+  type PublishedPins,
   publicDetailsMetric,
   publicReachMetric,
   type RaftPeer,
@@ -53,7 +54,18 @@ const MAX_LOST_TREES = 10
 export const MAX_REPLACEMENTS = 5
 export const MAX_AUDITED = 100_000
 
-type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names' | 'trees' | 'audit'
+type Subject =
+  | 'checks'
+  | 'peers'
+  | 'raft'
+  | 'alerts'
+  | 'disks'
+  | 'backups'
+  | 'copies'
+  | 'names'
+  | 'trees'
+  | 'audit'
+  | 'published'
 
 /** The information collected from the queried peer and from connection tests. */
 export interface Facts {
@@ -76,6 +88,7 @@ export interface Facts {
   readonly replacements?: readonly Replacement[]
   /** The first few trees whose current version is lost. */
   readonly lostTrees?: readonly LostTree[]
+  readonly published?: PublishedPins | undefined
   readonly unexplained?: readonly UnexplainedRow[]
   readonly lackingRetained?: readonly RemovedPin[]
   /** Whether the cluster has owners. Also false if the caller is not allowed to list them. */
@@ -166,6 +179,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     ),
     replacements: ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
     lostTrees: ask('trees', (options) => collect(client.files.lost(options), MAX_LOST_TREES)),
+    published: ask('published', async (options) => [await client.files.published(options)]).then(([found]) => found),
     unexplained: ask('audit', (options) => collect(client.unexplainedPins(options), MAX_AUDITED)),
     lackingRetained: ask('audit', (options) => collect(client.lackingRetained(options), MAX_AUDITED)),
     names: ask('names', (options) => client.names.list(options)),

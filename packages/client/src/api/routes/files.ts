@@ -11,6 +11,7 @@ import {
   lostTreeCodec,
   parseFindText,
   parseTreePath,
+  publishedPinsCodec,
   purgedFilesCodec,
   removedFileCodec,
   restoredFileCodec,
@@ -343,6 +344,12 @@ export const fileRoutes = {
     answer: objectOf(treeStatusCodec),
     meaning:
       'Publishes a whole tree with its removed files, or makes it [private](../secure/privacy.md) again. `public` is `true` or `false`.'
+  }),
+  filesPublished: route('GET', '/files/published', {
+    role: 'admin',
+    answer: objectOf(publishedPinsCodec),
+    meaning:
+      'Lists up to 100 [public pins that share blocks with a private tree](doctor.md#public-pins-in-private-trees), such as old snapshots.'
   }),
   filesSynced: route('GET', '/files/synced', {
     isInternal: true,

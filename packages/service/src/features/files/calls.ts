@@ -3,7 +3,7 @@
  * them on a client, and a server makes `change` to the leader.
  */
 
-import { syncLimits } from '@quorate/client/api'
+import { MAX_PUBLISHED_PINS, syncLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { after, index } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
@@ -114,6 +114,14 @@ export const treeWrites = {
     { after },
     nothing
   )
+}
+
+const publishedPin = z.object({ cid, name: z.string(), owner: tree, isOld: z.boolean() })
+const published = z.object({ pins: z.array(publishedPin).max(MAX_PUBLISHED_PINS).readonly(), unfinished: z.string() })
+
+/** Answered by `published-search.ts`. */
+export const publishedCalls = {
+  published: value('Trees.published', 'compare the public pins with the trees', [], { after }, published)
 }
 
 export const treeMethods = {

@@ -7,13 +7,17 @@
  * - `save-versions.ts` keeps deleted and overwritten files, and `upkeep.ts` lets them expire.
  * - `history.ts` finds the versions of a path, `removed-list.ts` lists them, and `purge.ts` deletes them.
  * - `webdav/` serves the trees over WebDAV, and `lock-table.ts` keeps its locks.
+ * - `published-search.ts` finds the public pins that share blocks with a private tree.
  * - `rollback.ts` takes a lost tree back to an older version, without the files that `left-out.ts` lists.
  */
 
+import type { TreesApi } from '@quorate/ports'
+import { answer, relay } from '../../client-role/relay.ts'
+import { VisibilitySurvey } from '../../pins/copies/visibility-survey.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { Feature, FeatureParts } from '../feature.ts'
 import { refuseExcess } from '../owners/index.ts'
-import { treeMethods, treeReads, treeWrites } from './calls.ts'
+import { publishedCalls, treeMethods, treeReads, treeWrites } from './calls.ts'
 import { broughtBy } from './change.ts'
 import { awaitMinimum, leaseVersion, sendBlocks } from './copies.ts'
 import { openDraft } from './draft.ts'
@@ -22,6 +26,7 @@ import type { TreeLink } from './link.ts'
 import { LocalTrees } from './local-trees.ts'
 import { answerSearches } from './lost-files.ts'
 import type { Peer, Server } from './needs.ts'
+import { PublishedSearches } from './published-search.ts'
 import { withPurged } from './purged-files.ts'
 import { TreeQueue } from './queue.ts'
 import { remoteTrees } from './remote-trees.ts'
@@ -38,7 +43,7 @@ export { forkRemoved, removedRootOf } from './removed-files.ts'
 type Api = 'files' | 'trees'
 
 export const files = {
-  calls: [treeReads, treeWrites, treeMethods],
+  calls: [treeReads, treeWrites, treeMethods, publishedCalls],
   routes: fileRoutes,
   onServer(peer, server) {
     const holders = new TreeHolders({ ...peer, ...server })
@@ -58,16 +63,23 @@ export const files = {
       if (role !== 'leader') queue.endTerm()
       link.onLeader()
     })
+    // The search has its own survey, so that it does not take the turns of new pins.
+    const survey = new VisibilitySurvey({ ...peer, slackMs: () => server.consensus.slackMs() })
+    const searches = new PublishedSearches({ ...peer, ...server, survey })
     return {
-      ...onEveryPeer(peer, link, () => link.answer()),
+      ...onEveryPeer(peer, link, searches, () => {
+        link.answer()
+        answer(publishedCalls, searches, server.checks)
+      }),
       workers: [upkeep],
       async stop() {
         stopWatching()
-        await queue.stop()
+        await Promise.all([queue.stop(), searches.stop()])
       }
     }
   },
-  onClient: (peer, client) => onEveryPeer(peer, remoteTrees(client), () => answerSearches(peer))
+  onClient: (peer, client) =>
+    onEveryPeer(peer, remoteTrees(client), relay(publishedCalls, client), () => answerSearches(peer))
 } satisfies Feature<Api, Peer, Server>
 
 function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueue {
@@ -104,13 +116,18 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
   })
 }
 
-/** @param answer - registers the handlers of the calls that depend on the role */
-function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeatureParts<Api> {
+/** @param register - registers the handlers of the calls that depend on the role */
+function onEveryPeer(
+  peer: Peer,
+  link: TreeLink,
+  searches: Pick<TreesApi, 'published'>,
+  register: () => void
+): FeatureParts<Api> {
   const parts = { ...peer, link }
   const rollbacks = new Rollbacks(parts)
   return {
     start() {
-      answer()
+      register()
       rollbacks.answer()
     },
     api: {
@@ -118,6 +135,7 @@ function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeaturePar
       trees: {
         list: async (call = {}) => (await link.list(call)).map((tree) => ({ ...tree, outerRoot: tree.outerRoot })),
         lost: ({ signal = new AbortController().signal } = {}) => rollbacks.lost(signal),
+        published: (call) => searches.published(call),
         rollBack: (tree, { signal = new AbortController().signal, ...options }) =>
           rollbacks.rollBack(tree, { ...options, signal }, (change) =>
             new TreeFiles(parts, tree).send(change, { signal })

@@ -171,6 +171,7 @@ export function fileRoutes(
     if (owner !== '') await parts.peer.owners.get(owner, { signal })
     return await parts.peer.trees.setPublic(owner, isPublic, { signal })
   })
+  server.object(routes.filesPublished, ({ signal }) => parts.peer.trees.published({ signal }))
   server.object(routes.filesSynced, (call) =>
     filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
   )
