@@ -210,6 +210,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Backup.pinset': null,
     'Backup.pins': { cids: [cid] },
     'Backup.restorePins': { pins: [record] },
+    'Backup.preparePrivacy': null,
+    'Backup.publish': { stamps: [{ cid, owner: 'blog', timestampMs: 1 }] },
     'Backup.claimed': { asked: [{ owner: 'blog', cid }] },
     'Backup.restoreClaims': { claims: [{ owner: 'blog', pin: record, bytes: 1 }] },
     'Backup.owners': null,

@@ -3,6 +3,7 @@
  * that is backed up, and the cluster that is restored into.
  */
 
+import type { SavedStamp } from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
 
 /** One file in the listing of a target. */
@@ -140,6 +141,14 @@ export interface RestoreDestination {
    * lacks this method, the caller verifies every block before sending it.
    */
   mayBeDamage?(error: unknown): boolean
+  /**
+   * Called before private pins are restored. A destination without this method keeps every pin's privacy.
+   *
+   * @returns why the cluster cannot keep pins private, if it cannot
+   */
+  preparePrivacy?(signal: AbortSignal): Promise<string | undefined>
+  /** Publishes those of the pins that an earlier restore has made private. @returns their number */
+  publish?(pins: readonly SavedStamp[], signal: AbortSignal): Promise<number>
   /** Returns, for each line, whether the cluster has both that pin and its content. */
   has(lines: readonly string[], signal: AbortSignal): Promise<readonly boolean[]>
   /**

@@ -6,7 +6,8 @@ import {
   type PinsetHead,
   pinsetHeadCodec,
   type RestoredPin,
-  type RestoreQuery
+  type RestoreQuery,
+  type SavedStamp
 } from './api/backup-codec.ts'
 import { type BlockFrame, blockFramesType, decodeFrames, encodeFrames, textFrame } from './api/block-frames.ts'
 import { classifyError } from './api/classify-error.ts'
@@ -121,18 +122,38 @@ export class BackupCalls {
   async restore(
     lines: readonly string[],
     blocks: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
-    { allowIncomplete = false, onUnused, ...options }: BlockOptions & Partial<RestoreQuery> = {}
+    {
+      allowIncomplete = false,
+      onUnused,
+      ...options
+    }: BlockOptions & Partial<Pick<RestoreQuery, 'allowIncomplete'>> = {}
   ): Promise<readonly RestoredPin[]> {
     async function* body(): AsyncGenerator<Uint8Array> {
       yield* encodeFrames(lines.map(textFrame))
       yield* encodeFrames(blocks, onUnused)
     }
     const payload = { contentType: blockFramesType, stream: body(), onSent: onUnused }
-    const exchange = await this.#send.exchange(routes.backupRestore, {}, { allowIncomplete }, options, payload)
+    const query = { allowIncomplete, statesPrivacy: true }
+    const exchange = await this.#send.exchange(routes.backupRestore, {}, query, options, payload)
     const answers: RestoredPin[] = []
     for await (const answer of readStreamAnswer(exchange, routes.backupRestore.answer.codec)) answers.push(answer)
     if (answers.length === lines.length) return answers
     throw new DecodeError('the answer', `it has the outcomes of ${answers.length} of ${lines.length} pins`)
+  }
+
+  /** Call it before private pins are restored. @returns why the cluster cannot keep them private, if it cannot */
+  async preparePrivacy(options: AbortOptions = {}): Promise<string | undefined> {
+    return (await this.#send.object(routes.backupPrivacy, {}, {}, options))[0]
+  }
+
+  /**
+   * Publishes those of the pins that an earlier restore has made private, and that nobody has changed since.
+   *
+   * @param pins - at most `backupLimits.cids`
+   * @returns how many were published
+   */
+  async publish(pins: readonly SavedStamp[], options: AbortOptions = {}): Promise<number> {
+    return await this.#send.object(routes.backupPublish, {}, {}, options, pins)
   }
 
   /**

@@ -111,7 +111,9 @@ export function layoutRaftLeader({ leader }: RaftLeader): string {
 }
 
 export function layoutStatus(info: GlobalPinInfo): string {
-  const lines = [`${info.cid}${info.name === '' ? '' : ` | ${printable(info.name)}`}:`]
+  const lines = [
+    `${info.cid}${info.name === '' ? '' : ` | ${printable(info.name)}`}${info.private ? ' | Private' : ''}:`
+  ]
   for (const peer of Object.keys(info.peerMap).toSorted()) {
     const copy = info.peerMap[peer]!
     const label = printable(copy.peername || peer).padEnd(20)

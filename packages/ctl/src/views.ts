@@ -160,7 +160,9 @@ const copyTable: Table<Copy> = {
 /** Prints the status of one pin, with a row for each peer. */
 export async function printStatus(context: Context, info: GlobalPinInfo): Promise<void> {
   if (!context.tables) return await context.print(globalPinInfoCodec, info, layoutStatus)
-  await context.io.writeOut(layoutNote(context.io, `${info.cid}  ${info.name}`.trimEnd(), ''))
+  await context.io.writeOut(
+    layoutNote(context.io, `${info.cid}  ${info.name}`.trimEnd() + (info.private ? '  (private)' : ''), '')
+  )
   await printTable(context.io, copyTable, copiesOf(info))
 }
 

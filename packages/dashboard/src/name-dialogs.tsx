@@ -38,8 +38,8 @@ export function ImportKey() {
 
 export function PublishName(name: ClusterName) {
   const publish = async (values: FormData): Promise<void> => {
-    await client.names.publish(name.label, textOf(values, 'value'))
-    showNotice(`${name.label} published`)
+    const { warning } = await client.names.publish(name.label, textOf(values, 'value'))
+    showNotice(`${name.label} published${warning === undefined ? '' : `. ${warning}`}`)
   }
   return (
     <Dialog title={`Publish ${name.label}`} action="Publish" onSubmit={publish}>

@@ -74,7 +74,8 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
         // For a token that is restricted to certain names, publish by label. The permission belongs to the label, and
         // must end if the name is renamed in the meantime.
         const name = await own.publish(sender?.names ? label : id, path, { ...times, ...limit, signal })
-        return { Name: options['ipns-base'](name.id), Value: name.published?.value }
+        const warning = name.warning !== undefined && { Warning: name.warning }
+        return { Name: options['ipns-base'](name.id), Value: name.published?.value, ...warning }
       }
     }),
     'name/resolve': command({

@@ -1,7 +1,15 @@
 /** Interfaces through which the state of a cluster is backed up and restored. */
 
 import type { AbortOptions } from '@quorate/base'
-import type { BackupExtra, CidString, Pin, PinsetHead, RestoredPin, RestoreQuery } from '@quorate/client/api'
+import type {
+  BackupExtra,
+  CidString,
+  Pin,
+  PinsetHead,
+  RestoredPin,
+  RestoreQuery,
+  SavedStamp
+} from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
 import type { StoredToken } from './access.ts'
 
@@ -39,6 +47,10 @@ export interface BackupState {
    * @returns for each pin, the pin that the cluster has afterwards, or the error with which it was refused
    */
   restorePins(pins: readonly Pin[], call: Call): Promise<readonly RestoreResult[]>
+  /** Prepares the cluster for private pins. @returns why it cannot have any, as a list of at most one reason */
+  preparePrivacy(call: Call): Promise<readonly string[]>
+  /** Publishes the private claims that still have the timestamps of saved pins. @returns the number of those pins */
+  publish(pins: readonly SavedStamp[], call: Call): Promise<number>
   /** Like `pins`, but looks up each CID among the pins of the given owner. */
   claimed(asked: readonly { owner: string; cid: CidString }[], call: Call): Promise<readonly (Pin | undefined)[]>
   /** Like `restorePins`, but for the pins of owners. The owners' limits are not enforced. */
@@ -87,7 +99,8 @@ export interface SavedServices {
  * The operations with which the API backs up and restores a whole cluster. Blocks are not read here but through
  * `BlockReader`. Implemented in `service/src/features/backups/operations.ts`.
  */
-export interface BackupApi extends Pick<BackupState, 'series' | 'restoreSeries' | 'owners' | 'restoreOwners'> {
+export interface BackupApi
+  extends Pick<BackupState, 'series' | 'restoreSeries' | 'owners' | 'restoreOwners' | 'preparePrivacy' | 'publish'> {
   /**
    * Takes a snapshot of the pinset. `lines` yields its pins in batches, in the format of `state export` and without
    * line feeds.

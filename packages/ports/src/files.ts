@@ -214,6 +214,7 @@ export interface SavedTree {
   readonly isOuter: boolean
   readonly copies: TreeCopies
   readonly keepMs?: number | undefined
+  readonly isPublic: boolean
 }
 
 export interface RollbackOptions extends AbortOptions {
@@ -244,6 +245,8 @@ export interface TreesApi {
    * stay there until the call has resolved.
    */
   restore(saved: SavedTree, signal: AbortSignal): Promise<RestoredPin>
+  /** Returns whether `restore` would make the saved tree public. It throws if `restore` would refuse its privacy. */
+  restoresPublicly(saved: SavedTree, signal: AbortSignal): Promise<boolean>
   /**
    * Changes a tree without keeping any removed file, and without a check of the quota.
    *

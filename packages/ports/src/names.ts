@@ -91,6 +91,8 @@ export interface OwnName {
   readonly revision: number
   /** The current value of the name. Undefined if nothing has been published yet. */
   readonly published?: NameValue | undefined
+  /** Set by `publish` if it has made private content public. */
+  readonly warning?: string
 }
 
 /** The leader's progress in announcing a name's newest record to the IPFS network. */

@@ -26,6 +26,12 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
     // before its response has been read.
     mayBeDamage: (error) =>
       error instanceof ApiError ? error.code === 'bad-request' : error instanceof TransportError,
+    preparePrivacy: (signal) =>
+      calls
+        .repeated(() => client.backup.preparePrivacy({ signal }), signal)
+        .catch(unlessRouteExists('the peer runs a release without private pins')),
+    publish: (pins, signal) =>
+      calls.repeated(() => client.backup.publish(pins, { signal }), signal).catch(unlessRouteExists(0)),
     async has(lines, signal) {
       const answers: boolean[] = []
       for (const batch of slicesOf(lines, backupLimits.cids)) {
@@ -89,6 +95,14 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
       calls.repeated(() => client.backup.restoreExtra(kind, value, { signal }), signal)
   }
 }
+
+/** For 0.26.0: it lacks the routes for private pins. */
+const unlessRouteExists =
+  <T>(fallback: T) =>
+  (error: unknown): T => {
+    if (error instanceof ApiError && error.status === 404) return fallback
+    throw error
+  }
 
 /**
  * Extracts the CID and the owner from a line of a pin file. Returns undefined if the line cannot be parsed. The peer

@@ -7,7 +7,16 @@ import { denialsOfLine, isDenialsLine } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
-import { CAR_PATH, indexPathOf, listRetired, listSizes, PINS_PATH, prepareTarget, sha256 } from '../format/layout.ts'
+import {
+  CAR_PATH,
+  indexPathOf,
+  listRetired,
+  listSizes,
+  markPrivatePins,
+  PINS_PATH,
+  prepareTarget,
+  sha256
+} from '../format/layout.ts'
 import { loadIndexes } from '../format/load-graph.ts'
 import { type Lock, type LockOptions, lockTarget } from '../format/lock.ts'
 import {
@@ -133,6 +142,8 @@ export async function createBackup(
 
   const { blockCount, bytes, missing, missingCount, carsChecksum } = content
   const stored = { pinFiles: content.pinFiles, blockCount, bytes, missing, missingCount, carsChecksum }
+  const isPrivateRow = (row: unknown): boolean => (row as { pending?: { private?: unknown } }).pending?.private === true
+  if (run.hasPrivatePins || owners.some(isPrivateRow)) await markPrivatePins(target, signal)
   const backup = await commit(
     target,
     lock,
@@ -186,6 +197,8 @@ class Run {
   readonly damage: Map<string, Error>
   /** Whether a version of a tree is incomplete, apart from the versions that an earlier run has already found so. */
   hasLostTree = false
+  /** Whether a pin is private that a release without private pins would not recognize as a tree or a share. */
+  hasPrivatePins = false
   readonly #incompleteTrees: Set<string>
   readonly #onDamage = (path: string, error: Error): void => void this.damage.set(path, error)
   /** The stored size of each file in the target, by path. */
@@ -226,6 +239,7 @@ class Run {
   async readPins(snapshot: PinsetSnapshot, known: readonly string[]): Promise<void> {
     const onPins = (pins: readonly PinRoot[]): void => {
       for (const pin of pins) {
+        if (pin.privacy === 'stated') this.hasPrivatePins = true
         if (isSharding(pin)) this.#sharded.add(pin)
         if (pin.needs === 'nothing') continue
         const cids = rootCids(pin)

@@ -22,9 +22,10 @@ import type { Target } from '../ports.ts'
  */
 export const SMALL_FILES_AT_ONCE = 16
 
-export const FORMAT_VERSION = 1
+/** A target gets version 2 with its first private pin, which a release that knows only version 1 would publish. */
+export const FORMAT_VERSION = 2
 export const MARKER_PATH = 'quorate-backup.json'
-const MARKER = `{"format":"quorate-backup","version":${FORMAT_VERSION}}\n`
+const markerOf = (version: number): string => `{"format":"quorate-backup","version":${version}}\n`
 
 export const CAR_PATH = /^blocks\/([0-9a-f]{64})-[0-9a-f]{16}\.car$/
 export const INDEX_PATH = /^index\/[0-9a-f]{64}-[0-9a-f]{16}\.idx$/
@@ -83,20 +84,26 @@ export async function prepareTarget(target: Target, signal: AbortSignal): Promis
       'not-a-target'
     )
   }
-  await target.put(MARKER_PATH, [Buffer.from(MARKER)], signal)
+  await target.put(MARKER_PATH, [Buffer.from(markerOf(1))], signal)
+}
+
+/** Makes earlier releases refuse a target. Call it before a backup with private pins is finished. */
+export async function markPrivatePins(target: Target, signal: AbortSignal): Promise<void> {
+  const { version } = parseObject(await readFile(target, MARKER_PATH, signal)) ?? {}
+  if (version === 1) await target.put(MARKER_PATH, [Buffer.from(markerOf(FORMAT_VERSION))], signal)
 }
 
 async function isPrepared(target: Target, signal: AbortSignal): Promise<boolean> {
   const bytes = await target.get(MARKER_PATH, signal)
   if (bytes === undefined) return false
   const { format, version } = parseObject(bytes) ?? {}
-  if (format === 'quorate-backup' && version === FORMAT_VERSION) return true
+  if (format === 'quorate-backup' && (version === 1 || version === FORMAT_VERSION)) return true
   if (format === 'quorate-backup' && typeof version === 'number' && version > FORMAT_VERSION)
     throw new BackupError(
       `${MARKER_PATH} in ${target.name} names version ${version} of the format, and this release knows version ${FORMAT_VERSION}. Upgrade Quorate`,
       'newer-format'
     )
-  throw damaged(target, MARKER_PATH, `it must contain ${MARKER.trim()}`)
+  throw damaged(target, MARKER_PATH, `it must contain ${markerOf(FORMAT_VERSION).trim()}`)
 }
 
 /** Parses the bytes as a JSON object. Returns undefined if they are anything else. */

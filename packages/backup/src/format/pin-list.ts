@@ -8,7 +8,16 @@
 import { promisify } from 'node:util'
 import { crc32, gunzip, gzip } from 'node:zlib'
 import { errorMessage } from '@quorate/base'
-import { cidToBytes, hasTreeMark, type Pin } from '@quorate/client/api'
+import {
+  cidToBytes,
+  hasTreeMark,
+  isPrivateByDefault,
+  type Pin,
+  parseTime,
+  publicTreeMark,
+  resemblesTreePin,
+  treeMark
+} from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import type { Target } from '../ports.ts'
 import { isIdentity, withRoom } from './block-graph.ts'
@@ -38,6 +47,11 @@ export interface PinRoot {
   readonly reference?: string | undefined
   /** True if the pin stands for a tree of files, and is restored as one. */
   readonly isTree?: true
+  /**
+   * Set if the pin is private. It is `always` for a tree that is not public, an upload into a tree and a share, which
+   * are private in the backups of every release.
+   */
+  readonly privacy?: 'stated' | 'always'
 }
 
 /**
@@ -46,17 +60,34 @@ export interface PinRoot {
  * @throws {SyntaxError} if the line does not describe a pin
  */
 export function pinRoot(line: string): PinRoot {
-  const { cid, name, type, max_depth, reference, metadata } = (JSON.parse(line) ?? {}) as Record<string, unknown>
+  const json = (JSON.parse(line) ?? {}) as Record<string, unknown>
+  const { cid, name, type, max_depth, reference, metadata } = json
   if (typeof cid !== 'string') throw new SyntaxError(`a pin has no CID: ${line.slice(0, 100)}`)
   const needs = type === 'meta-pin' ? 'nothing' : max_depth === 0 ? 'block' : 'dag'
+  const pin = { cid, name: typeof name === 'string' ? name : '', metadata: (metadata ?? {}) as Pin['metadata'] }
+  const privacy = privacyOf(pin, json)
   return {
     cid,
-    name: typeof name === 'string' ? name : '',
+    name: pin.name,
     needs,
     part: type === 'shard-pin' ? 'shard' : type === 'clusterdag-pin' ? 'list' : undefined,
     reference: typeof reference === 'string' ? reference : undefined,
-    ...(hasTreeMark({ metadata: (metadata ?? {}) as Pin['metadata'] }) && { isTree: true })
+    ...(hasTreeMark(pin) && { isTree: true }),
+    ...(privacy && { privacy })
   }
+}
+
+function privacyOf(pin: Pick<Pin, 'cid' | 'name' | 'metadata'>, json: Record<string, unknown>): PinRoot['privacy'] {
+  if (hasTreeMark(pin) && /^files(?:$| of )/.test(pin.name))
+    return publicTreeMark in pin.metadata ? undefined : 'always'
+  // An upload into a tree is saved without its mark. It expires, unlike most pins that users have named so.
+  const isUpload =
+    pin.name.startsWith('upload') &&
+    resemblesTreePin({ name: pin.name, metadata: { ...pin.metadata, [treeMark]: 'upload' } }) &&
+    typeof json.expire_at === 'string' &&
+    parseTime(json.expire_at) !== undefined
+  if (isUpload || (json.private !== false && isPrivateByDefault(pin))) return 'always'
+  return json.private === true ? 'stated' : undefined
 }
 
 /**

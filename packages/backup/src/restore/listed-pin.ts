@@ -20,7 +20,7 @@ export interface ListedPin extends PinRoot {
 }
 
 export function listedPin(line: string): ListedPin {
-  const { cid, name, needs, part, reference, isTree } = pinRoot(line)
+  const { cid, name, needs, part, reference, isTree, privacy } = pinRoot(line)
   const json = JSON.parse(line) as Record<string, unknown>
   return {
     cid,
@@ -31,6 +31,7 @@ export function listedPin(line: string): ListedPin {
     part,
     reference,
     ...(isTree && { isTree }),
+    ...(privacy && { privacy }),
     expireAtMs: typeof json.expire_at === 'string' && json.protected !== true ? parseTime(json.expire_at) : undefined
   }
 }

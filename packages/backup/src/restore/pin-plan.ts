@@ -48,6 +48,8 @@ export class PinPlan {
   readonly neededParts = new Set<string>()
   /** The owners of the chosen pins. */
   readonly owners = new Set<string>()
+  /** The kinds of privacy among the chosen pins. */
+  readonly privacies = new Set<ListedPin['privacy']>()
   readonly #parts: ReadComponents
   readonly #init: PinPlanInit
   /**
@@ -116,6 +118,7 @@ export class PinPlan {
       const { found, lacking } = sharded.partsOf(root)
       for (const part of found) withoutRoot.delete(part)
       if (!selection.includes(root)) continue
+      this.privacies.add(root.privacy)
       this.sharded.push({ root, parts: found, lacking: lacking?.reason })
       if (keepsExpired || !hasExpired(root)) for (const part of found) chosen.add(part)
     }
@@ -131,6 +134,7 @@ export class PinPlan {
   #choose(pin: ListedPin, number: number): void {
     const { content } = this.#parts
     this.#chosen.push(number)
+    this.privacies.add(pin.privacy)
     if (pin.owner !== undefined) this.owners.add(pin.owner)
     let [node] = content.roots(pin)
     if (node === undefined) return

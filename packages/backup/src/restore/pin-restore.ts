@@ -7,6 +7,7 @@ import { BatchSender, type BatchSenderComponents } from './batch-sender.ts'
 import type { ErasedIn } from './denials.ts'
 import { hasExpired, type ListedPin, withoutExpiry } from './listed-pin.ts'
 import type { PinPlan, ShardedPin } from './pin-plan.ts'
+import type { RestoredPrivacy } from './privacy.ts'
 import type { LeftOutEntry, PinNote, RestoreProgress } from './report.ts'
 import { missingAtBackup } from './stored-content.ts'
 
@@ -26,7 +27,7 @@ export interface PinRestoreOptions {
   readonly batchBytes?: number | undefined
 }
 
-export type PinRestoreComponents = Omit<BatchSenderComponents, 'onProgress'>
+export type PinRestoreComponents = Omit<BatchSenderComponents, 'onProgress'> & { readonly privacy: RestoredPrivacy }
 
 export class PinRestore implements AsyncDisposable {
   readonly sender: BatchSender
@@ -38,8 +39,11 @@ export class PinRestore implements AsyncDisposable {
   readonly #signal: AbortSignal
   readonly #totalPins: number
   readonly #wasMissing: ReturnType<typeof missingAtBackup>
-  readonly #whole: Batcher
-  readonly #incomplete: Batcher
+  /**
+   * The cluster stores the blocks of a batch either as public or as private, so each kind has batches of its own. A
+   * public tree is a third kind, because the cluster may restore it into a private tree.
+   */
+  readonly #batchers = new Map<string, { readonly whole: Batcher; readonly incomplete: Batcher }>()
   #skipped = 0
 
   constructor(
@@ -54,8 +58,6 @@ export class PinRestore implements AsyncDisposable {
     this.#signal = signal
     this.#totalPins = totalPins
     this.#wasMissing = missingAtBackup(backup)
-    this.#whole = new Batcher(components.content, options.batchBytes)
-    this.#incomplete = new Batcher(components.content, options.batchBytes)
     this.sender = new BatchSender({ ...components, onProgress: () => this.#progress() }, signal)
   }
 
@@ -143,8 +145,9 @@ export class PinRestore implements AsyncDisposable {
   }
 
   async #add(group: readonly ListedPin[]): Promise<void> {
-    const { content, destination } = this.#parts
-    const wanted = group.flatMap((pin) => this.#unexpired(pin) ?? [])
+    const { content, destination, privacy } = this.#parts
+    const wanted = group.flatMap((pin) => this.#unexpired(privacy.of(pin)) ?? [])
+    await privacy.publishAgain(wanted, this.#signal)
     const lines = wanted.map(({ line }) => line)
     const has = lines.length === 0 ? [] : await destination.has(lines, this.#signal)
     for (const [at, pin] of wanted.entries()) {
@@ -155,9 +158,9 @@ export class PinRestore implements AsyncDisposable {
       }
       const roots = content.roots(pin)
       const gap = content.gapOf(pin, roots)
-      if (gap === undefined) await this.sender.send(this.#whole.add(pin, roots))
-      else if (this.#wasMissing(pin.savedCid ?? pin.cid, gap))
-        await this.sender.send(this.#incomplete.add(pin, roots), true)
+      const { whole, incomplete } = this.#batchersOf(pin)
+      if (gap === undefined) await this.sender.send(whole.add(pin, roots))
+      else if (this.#wasMissing(pin.savedCid ?? pin.cid, gap)) await this.sender.send(incomplete.add(pin, roots), true)
       else {
         content.reportMissingFile(gap)
         this.sender.fail(pin, gap.reason)
@@ -166,9 +169,17 @@ export class PinRestore implements AsyncDisposable {
     this.#progress()
   }
 
+  #batchersOf({ privacy, isTree }: ListedPin) {
+    const batcher = (): Batcher => new Batcher(this.#parts.content, this.#options.batchBytes)
+    const kind = privacy !== undefined ? 'private' : isTree ? 'public tree' : 'public'
+    return this.#batchers.getOrInsertComputed(kind, () => ({ whole: batcher(), incomplete: batcher() }))
+  }
+
   async #flush(): Promise<void> {
-    await this.sender.send(this.#whole.take())
-    await this.sender.send(this.#incomplete.take(), true)
+    for (const { whole, incomplete } of this.#batchers.values()) {
+      await this.sender.send(whole.take())
+      await this.sender.send(incomplete.take(), true)
+    }
     await this.sender.flush()
   }
 

@@ -17,6 +17,7 @@ import { sourceOf } from './extras.ts'
 import { ownersToRestore, restoreOwners } from './owners.ts'
 import { PinPlan } from './pin-plan.ts'
 import { PinRestore, type PinRestoreOptions } from './pin-restore.ts'
+import { RestoredPrivacy } from './privacy.ts'
 import type { RestoreReport } from './report.ts'
 import { Selection } from './selection.ts'
 import { StoredContent } from './stored-content.ts'
@@ -33,6 +34,8 @@ export interface RestoreOptions extends LockOptions, PinRestoreOptions {
   readonly select?: readonly string[] | undefined
   /** What to restore in addition to pins and content: names, services or tokens. @default none */
   readonly extras?: readonly ExtraKind[] | undefined
+  /** Whether the pins of a backup that does not say which are public become public. @default false */
+  readonly isPublic?: boolean | undefined
   /** Limit on the total length, in characters, of the pin lines kept in memory at a time. @default 8,000,000 */
   readonly windowCharacters?: number | undefined
 }
@@ -42,7 +45,7 @@ export interface RestoreOptions extends LockOptions, PinRestoreOptions {
  * restore: the report lists them, and the pins that could not be restored because of them.
  *
  * @throws {BackupError} before anything is changed, if the backup cannot be read or is ambiguous, a selector matches no
- *   pin, or the backup lacks the requested `extras`
+ *   pin, the backup lacks the requested `extras`, or the cluster cannot keep its private pins private
  */
 export async function restoreBackup(
   { target, destination }: RestoreComponents,
@@ -71,17 +74,25 @@ export async function restoreBackup(
     throw new BackupError([message, ...notes].join(', and '), 'bad-request')
   }
 
+  const privacy = new RestoredPrivacy(destination, backup, options.isPublic)
+  await privacy.check(plan.privacies, signal)
   const isPartial = (options.select ?? []).length > 0
   const { erased, notes: ofDenials } = await restoreDenials(destination, denials.lines, signal)
   notes.push(...denials.notes, ...ofDenials)
   const owners = ownersToRestore(backup, plan.owners, isPartial, extras.has('names'))
   notes.push(...(await restoreOwners(destination, owners.first, signal)))
-  await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
+  await using restore = new PinRestore(
+    { destination, content, reader, privacy },
+    backup,
+    plan.chosenCount,
+    options,
+    signal
+  )
   await restore.run(plan, erasedFinder(content, erased))
   const { counts, bytes, failed } = restore.sender
-  notes.push(...ofChoice, ...restore.notes)
+  notes.push(...ofChoice, ...privacy.notes(), ...restore.notes)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
-  notes.push(...(await restoreOwners(destination, owners.last, signal)))
+  notes.push(...(await restoreOwners(destination, owners.last.map(privacy.ofRow), signal)))
   if (!extras.has('names') && !isPartial) notes.push(...namesNotRestored(backup))
   for await (const note of restoreExtras(destination, backup, extras, isPartial, signal)) notes.push(note)
   const { expired, leftOut } = restore

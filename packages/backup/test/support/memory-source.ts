@@ -2,6 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { encode } from '@ipld/dag-cbor'
+import { withPrivacyPrefix } from '@quorate/client/api'
 import { blockKey, DAG_CBOR, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
@@ -47,7 +48,7 @@ export class MemorySource implements BackupSource {
       cluster: this.cluster,
       index: ++this.index,
       count: lines.length,
-      version: hash('sha256', lines.join()),
+      version: withPrivacyPrefix + hash('sha256', lines.join()),
       async *lines() {
         onRead()
         for (let at = 0; at < lines.length; at += 1000) yield lines.slice(at, at + 1000)

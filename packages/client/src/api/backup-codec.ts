@@ -32,7 +32,7 @@ const pinsetHead = {
   index: s.integer,
   /** The number of pins that follow. */
   count: s.integer,
-  /** A hash of all pins with their options and allocations. */
+  /** A hash of all pins with their options and allocations. It may begin with `withPrivacyPrefix`. */
   version: s.text,
   /** The rules of the cluster's policy. */
   policy: s.optional(policyRulesCodec)
@@ -40,6 +40,12 @@ const pinsetHead = {
 /** The header line that precedes the pins when the pinset is exported. */
 export interface PinsetHead extends s.Shape<typeof pinsetHead> {}
 export const pinsetHeadCodec: Codec<PinsetHead> = s.object('the head of the pinset', pinsetHead)
+
+/**
+ * Begins the `version` of a pinset whose pins say whether they are private. Every release passes the version on from
+ * the server to the manifest of a backup.
+ */
+export const withPrivacyPrefix = 'privacy-'
 
 /** The codec for a list that says, for each requested CID, whether it is pinned and a peer has all of its content. */
 export const storedCodec: Codec<readonly boolean[]> = s.wrapped('the answer', 'stored', s.list(s.boolean))
@@ -60,9 +66,27 @@ export interface RestoreQuery {
    * pin.
    */
   readonly allowIncomplete: boolean
+  /** For 0.26.0: its command does not set this, and sends pins without checking that they say what is private. */
+  readonly statesPrivacy: boolean
 }
 
-export const restoreQuery: QueryCodec<RestoreQuery> = queryOf({ allowIncomplete: queryFlag('allow-incomplete') })
+export const restoreQuery: QueryCodec<RestoreQuery> = queryOf({
+  allowIncomplete: queryFlag('allow-incomplete'),
+  statesPrivacy: queryFlag('states-privacy')
+})
+
+const savedStamp = { cid: s.cid, owner: s.omitEmpty(s.text), timestampMs: s.named('timestamp', s.time) }
+/**
+ * Identifies the claim that a restore has made from a saved pin. Any later change gives a claim a new timestamp.
+ * `owner` is empty for the operators.
+ */
+export interface SavedStamp extends s.Shape<typeof savedStamp> {}
+export const savedStampsCodec: Codec<readonly SavedStamp[]> = s.wrapped(
+  'the body',
+  'pins',
+  s.list(s.object('a pin', savedStamp))
+)
+export const publishedCountCodec: Codec<number> = s.wrapped('the answer', 'published', s.integer)
 
 /** The query of a restore. `isPartial` is true if only some of the backup's pins were restored. */
 export const partialQuery: QueryCodec<{ readonly isPartial: boolean }> = queryOf({ isPartial: queryFlag('partial') })

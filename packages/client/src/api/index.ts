@@ -18,7 +18,9 @@ export {
   type PinsetHead,
   pinsetHeadCodec,
   type RestoredPin,
-  type RestoreQuery
+  type RestoreQuery,
+  type SavedStamp,
+  withPrivacyPrefix
 } from './backup-codec.ts'
 export * from './block-frames.ts'
 export * from './check-codec.ts'

@@ -69,7 +69,9 @@ const clusterName = {
    * Whether the cluster keeps the name's content. Present only when names are listed, and only for a name that has a
    * value.
    */
-  content: s.optional(s.orUndefined(contentCodec))
+  content: s.optional(s.orUndefined(contentCodec)),
+  /** Present only in the answer to a change of the value that has made private content public. */
+  warning: s.optional(s.text)
 }
 /** An IPNS name of the cluster, without its private key. */
 export interface ClusterName extends s.Shape<typeof clusterName> {}

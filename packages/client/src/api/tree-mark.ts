@@ -9,6 +9,9 @@ import type { Pin } from './pin-codec.ts'
 /** The metadata key on the roots of a tree of files, and on content that is being uploaded into a tree. */
 export const treeMark = 'quorate-tree'
 
+/** In a backup, the metadata key that marks a public tree. */
+export const publicTreeMark = 'quorate-tree-public'
+
 /** Whether a pin has the key {@link treeMark} with a value that trees use. It may still be a user's pin. */
 export const hasTreeMark = ({ metadata }: Pick<Pin, 'metadata'>): boolean =>
   /^(?:upload|(?:files|outer)(?::[0-9a-f]{24})?)$/.test(metadata[treeMark] ?? '')

@@ -27,12 +27,14 @@ export const command: Command = {
       describe: 'Pins that have expired since: skip, or keep without expiry'
     },
     include: { type: 'string', describe: 'Also restore some of names,services,tokens, or all' },
+    public: { type: 'boolean', describe: 'Publish the pins of an older backup, which does not say which are public' },
     ...targetFlags
   },
   operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },
   run: async (args, context) => {
     const ofExpired = args.choice('expired', ['skip', 'keep'])
-    const options = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
+    const chosen = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
+    const options = { ...chosen, isPublic: args.flag('public') }
     const report = await withTarget(args, context, { doing }, ({ target, status, onWait }) => {
       const onProgress = ({ pins, totalPins, bytes }: RestoreProgress): void =>
         status.show(() => `${pins} of ${counted(totalPins, 'pin')} | ${formatBytes(bytes)}`)

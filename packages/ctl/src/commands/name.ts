@@ -70,18 +70,19 @@ export const commands: readonly CommandEntry[] = [
   },
   {
     name: 'name publish',
-    describe: 'Point a name to a CID or path, without pinning it',
+    describe: 'Point a name to a CID or path. Only private content gets a pin, which publishes it',
     examples: ['name publish --ttl 5m blog $CID'],
     options: {
       ttl: { type: 'string', describe: 'How long others may cache the value [default: as before, or 1m]' },
       lifetime: { type: 'string', describe: 'How long each record is valid [default: as before, or 48h]' }
     },
     operands: { usage: '<label> <CID or path>', min: 2, max: 2 },
-    run: async (args, { client, signal, print }) => {
+    run: async (args, { client, signal, print, warn }) => {
       const [ttlMs, lifetimeMs] = ['ttl', 'lifetime'].map((name) =>
         args.has(name) ? args.parsed(name, parseHumanDuration) : undefined
       )
       const name = await client.names.publish(args.operands[0]!, args.operands[1]!, { ttlMs, lifetimeMs, signal })
+      if (name.warning !== undefined) await warn(name.warning)
       await print(clusterNameCodec, name, layoutName)
     }
   },

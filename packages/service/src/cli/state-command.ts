@@ -7,7 +7,15 @@ import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { errorCode, fallbackOn, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
-import { type Denial, groupDenials, hasTreeMark, isMarkedByUser, type Pin, type PinClaim } from '@quorate/client/api'
+import {
+  type Denial,
+  groupDenials,
+  hasTreeMark,
+  isMarkedByUser,
+  isPrivate,
+  type Pin,
+  type PinClaim
+} from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import { folderLayout } from '../node/data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../node/data-folder/raft-folder.ts'
@@ -54,7 +62,7 @@ async function* treesAsPins(
       io.err(
         `The file will have the tree of files as the ordinary pin /ipfs/${pin.cid}${isOuterLineage(lineage) ? ', whose folder "files" is the tree' : ''}. To save it as a tree: quorate-ctl backup create\n`
       )
-    yield withoutLineage(pin)
+    yield { ...withoutLineage(pin), private: isPrivate(pin) }
   }
 }
 
@@ -282,7 +290,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
   const { refuseForeignRaft } = await import('../node/data-folder/raft-folder.ts')
   const { readClientFile } = await import('../node/data-folder/client-file.ts')
   const { stagePins } = await import('../state/import/imported-pins.ts')
-  const { readPins } = await import('../state/import/pin-json.ts')
+  const { isFormerTree, readPins } = await import('../state/import/pin-json.ts')
   await withLockedFolder(init.folder, io, async (config, questions) => {
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
@@ -297,13 +305,21 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
     if (!init.force && !(await questions.confirm(what))) return
     const source = file?.createReadStream({ highWaterMark: 256 * 1024 }) ?? io.stdin
     const pins = readPins(source as AsyncIterable<Uint8Array>, init.file ?? 'standard input')
+    const keepingTreesPrivate = (pin: Pin): Pin => {
+      if (!isFormerTree(pin)) return pin
+      io.err(`${pin.cid} is imported privately, because its name "${pin.name}" may stand for a tree of files.\n`)
+      return { ...pin, private: true }
+    }
+    async function* read(): AsyncGenerator<readonly Pin[]> {
+      for await (const some of pins) yield some.map(keepingTreesPrivate)
+    }
     const startMs = performance.now()
     // Pin timestamps are stored in whole seconds. The command waits until the current second is over, so that every pin
     // that a caller adds afterwards is newer than the import.
     const nextSecondMs = (Math.floor(Date.now() / 1000) + 1) * 1000
     const count = await stagePins(
       folderLayout(init.folder).imports,
-      changed(pins, { ...init, allocations }),
+      changed(read(), { ...init, allocations }),
       nextSecondMs - 1
     )
     const seconds = (performance.now() - startMs) / 1000

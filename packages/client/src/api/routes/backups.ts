@@ -7,8 +7,10 @@ import {
   notesCodec,
   partialQuery,
   pinsetHeadCodec,
+  publishedCountCodec,
   restoredPinCodec,
   restoreQuery,
+  savedStampsCodec,
   storedCodec
 } from '../backup-codec.ts'
 import { bytes, objectOf, route, streamOf } from './declare.ts'
@@ -93,6 +95,21 @@ export const backupRoutes = {
     answer: streamOf(restoredPinCodec),
     meaning:
       'Restores pins from a backup. The body contains the pins and their blocks. The peer responds when the copies have been made.'
+  }),
+  backupPrivacy: route('POST', '/backup/privacy', {
+    isInternal: true,
+    role: 'admin',
+    answer: objectOf(notesCodec),
+    meaning: 'Prepares the cluster for a restore of private pins. If it cannot keep them private, a note says why.'
+  }),
+  backupPublish: route('POST', '/backup/publish', {
+    isInternal: true,
+    role: 'admin',
+    body: savedStampsCodec,
+    maxBodyBytes: backupLimits.extraBytes,
+    answer: objectOf(publishedCountCodec),
+    meaning:
+      'Publishes those of the listed pins that an earlier restore has made private, and that are unchanged since.'
   }),
   backupExtra: route('GET', '/backup/extras/:kind', {
     isInternal: true,

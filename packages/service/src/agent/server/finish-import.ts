@@ -5,19 +5,24 @@
  * An export contains neither names nor versions nor follows, so an import leaves them and their content alone.
  */
 
-import { type Logger, orUndefined } from '@quorate/base'
-import { ApiError, type CidString, type Pin } from '@quorate/client/api'
+import { type Logger, orUndefined, pauseOrThrow } from '@quorate/base'
+import { ApiError, type CidString, isPrivate, type Pin } from '@quorate/client/api'
 import { ownerIn } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import type { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
+import { FeatureOffError } from '../../state/feature-levels.ts'
 import { commitStagedPins, type ImportTarget, isStaged } from '../../state/import/imported-pins.ts'
 import type { StoredNames } from '../../state/names/stored-name.ts'
 import { type ClaimedPin, claimOf, idIn, OPERATORS, UPLOAD } from '../../state/pins/claims.ts'
-import { cidFromBytes, decodePin } from '../../state/pins/pin-codec.ts'
+import { cidFromBytes, decodePin, encodePin, privacyBits } from '../../state/pins/pin-codec.ts'
 import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { hashOfCid } from '../../state/takedown/stored-denial.ts'
+
+/** How long an import with private pins waits for the leader of a new cluster to raise the feature level. */
+const LEVEL_MS = 10_000
 
 export interface FinishImportInit {
   /** The folder in which `state import` staged the pins. */
@@ -25,6 +30,7 @@ export interface FinishImportInit {
   readonly state: Pick<PinsetState, 'recordsWithoutOwners' | 'denials' | 'claims' | 'names'>
   readonly consensus: Pick<RaftConsensus, 'logImport'>
   readonly shards: Pick<ShardClaims, 'settle'>
+  readonly privacy: Pick<PinPrivacy, 'admit'>
   readonly logger: Logger
 }
 
@@ -34,7 +40,7 @@ export interface FinishImportInit {
  * @throws the signal's reason if it aborts
  */
 export async function finishImport(
-  { folder, state, consensus, shards, logger }: FinishImportInit,
+  { folder, state, consensus, shards, privacy, logger }: FinishImportInit,
   signal: AbortSignal
 ): Promise<void> {
   if (!(await isStaged(folder))) return
@@ -64,6 +70,27 @@ export async function finishImport(
     return !reason
   }
 
+  let levelUntilMs: number | undefined
+  /** Returns the record to commit, or undefined if the pin is private and the cluster cannot keep it so. */
+  async function withPrivacy(record: Uint8Array): Promise<Uint8Array | undefined> {
+    const { pin } = decodePin(record)
+    const { cid } = pin
+    const present = isPrivate(pin) ? undefined : (await state.claims(cid))?.pin
+    const stays = present !== undefined && isPrivate(present)
+    if (stays) logger.warn({ cid }, 'the import does not publish this pin, because it is private in the cluster')
+    else if (privacyBits(pin) === 0) return record
+    for (;;) {
+      try {
+        return encodePin(await privacy.admit(cid, stays ? { ...pin, private: true } : pin, { signal }))
+      } catch (error) {
+        if (!(error instanceof FeatureOffError)) throw error
+        levelUntilMs ??= performance.now() + LEVEL_MS
+        if (performance.now() < levelUntilMs) await pauseOrThrow(250, signal)
+        else return void logger.warn({ cid }, `the import leaves out this pin: ${error.message}`)
+      }
+    }
+  }
+
   const done = { pinned: 0, unpinned: 0 }
   // Each attempt checks again, because a name may have been published while the import was waiting.
   const commit: ImportTarget['commit'] = (given) =>
@@ -73,7 +100,8 @@ export async function finishImport(
         Promise.all(given.pins.map((record) => decodePin(record).pin).map((pin) => mayChange(pin.cid, pin, labelOf))),
         Promise.all(given.unpins.map((bytes) => mayChange(cidFromBytes(bytes), undefined, labelOf)))
       ])
-      const pins = given.pins.filter((_record, at) => mayPin[at])
+      const allowed = await Promise.all(given.pins.filter((_record, at) => mayPin[at]).map(withPrivacy))
+      const pins = allowed.filter((record) => record !== undefined)
       const unpins = given.unpins.filter((_bytes, at) => mayUnpin[at])
       await consensus.logImport({ ...given, pins, unpins }, { signal, by: 'state import' })
       done.pinned += pins.length
@@ -114,12 +142,13 @@ function whyNeeded({ claims }: ClaimedPin, label: string | undefined): string | 
 }
 
 /**
- * Returns whether an imported pin would keep less content than the operators' claim that it replaces, or for a shorter
- * time. That includes other shards, or shards instead of whole copies, because their blocks may be gone.
+ * Returns whether an imported pin would keep less content than the operators' claim that it replaces, for a shorter
+ * time, or only privately. That includes other shards, or shards instead of whole copies, whose blocks may be gone.
  */
 function weakens(imported: Pin, present: ClaimedPin): boolean {
   if (imported.type !== present.pin.type || imported.reference !== present.pin.reference) return true
   const own = claimOf(present, OPERATORS)
   if (own === undefined) return false
+  if (isPrivate(imported) && !isPrivate(own)) return true
   return !keepsAllOf(imported, own) || (imported.expireAtMs ?? Infinity) < (own.expireAtMs ?? Infinity)
 }

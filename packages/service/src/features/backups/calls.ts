@@ -28,6 +28,10 @@ const result = coded(
 )
 const [pins, claims] = [arrayOf(pin, backupLimits.pins), arrayOf(savedClaim, backupLimits.pins)]
 const asked = z.array(z.object({ owner, cid })).max(MAX_CIDS)
+const stamps = z
+  .array(z.object({ cid, owner, timestampMs: count }))
+  .max(MAX_CIDS)
+  .readonly()
 const tokenOutcome = z.enum(['restored', 'present', 'revoked', 'no-owner'])
 const owners = [{ json: z.string().max(backupLimits.ownersBytes) }] as const
 const series = [{ json: z.string().max(backupLimits.seriesBytes) }, { isPartial: z.boolean() }] as const
@@ -36,6 +40,8 @@ const notes = z.array(z.string())
 /** Most of `BackupState`. Each call is idempotent, so it can be retried at another server. */
 export const backupCalls = {
   restorePins: list('Backup.restorePins', 'restore pins', [{ pins }], {}, result),
+  preparePrivacy: value('Backup.preparePrivacy', 'prepare private pins', [], {}, notes),
+  publish: value('Backup.publish', 'publish restored pins', [{ stamps }], {}, count),
   claimed: list('Backup.claimed', 'read pins', [{ asked }], {}, { pin: optional(pin) }),
   restoreClaims: list('Backup.restoreClaims', 'restore pins', [{ claims }], {}, result),
   owners: rows('Backup.owners', 'read the owners', [], {}, z.string()),

@@ -4,16 +4,26 @@
  */
 
 import { createHash } from 'node:crypto'
-import { type AbortOptions, asError, orUndefined, threadTurns } from '@quorate/base'
-import { type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
+import { type AbortOptions, asError, errorMessage, orUndefined, retry, threadTurns } from '@quorate/base'
+import {
+  type CidString,
+  checkPin,
+  InvalidPinError,
+  isDenialsLine,
+  type Pin,
+  publicTreeMark,
+  type SavedStamp,
+  withPrivacyPrefix
+} from '@quorate/client/api'
 import type { BackupState, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
+import { FeatureOffError } from '../../state/feature-levels.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/pins/claims.ts'
 import { LINEAGE, SHARD_OF, TREE_RETENTION } from '../../state/pins/marks.ts'
-import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
+import { decodePin, encodePin, privacyBits } from '../../state/pins/pin-codec.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 import { isMarked } from '../../state/pins/stored-claims.ts'
 import type { StateView } from '../../state/pinset-state.ts'
@@ -31,11 +41,17 @@ import {
 } from '../owners/index.ts'
 import { restoreDenials, saveDenials } from '../takedown/index.ts'
 import type { Server } from './needs.ts'
+import { publishRestored } from './publish-restored.ts'
 import { escaped } from './saved-pins.ts'
 
 const PINS_PER_TURN = 256
+/** How long a restore waits for the leader of a new cluster to raise the feature level. */
+const LEVEL_MS = 2000
 
-type LocalBackupStateComponents = Pick<Server, 'consensus' | 'state' | 'pins' | 'shards' | 'allocate' | 'mayImport'>
+type LocalBackupStateComponents = Pick<
+  Server,
+  'consensus' | 'state' | 'pins' | 'shards' | 'allocate' | 'mayImport' | 'privacy' | 'privacySwitch'
+>
 
 export class LocalBackupState implements BackupState {
   readonly #parts: LocalBackupStateComponents & SavedSeriesComponents & SavedOwnersComponents
@@ -65,7 +81,8 @@ export class LocalBackupState implements BackupState {
       const known = this.#known?.index === view.index ? this.#known : await summaryOf(view, signal)
       this.#known = known
       const records = () => recordsOf(view, signal)
-      return { cluster: this.#cluster, ...known, records, [Symbol.asyncDispose]: close }
+      const version = (this.#parts.state.policy() === undefined ? '' : withPrivacyPrefix) + known.version
+      return { cluster: this.#cluster, ...known, version, records, [Symbol.asyncDispose]: close }
     } catch (error) {
       await close()
       throw error
@@ -95,6 +112,7 @@ export class LocalBackupState implements BackupState {
   async restorePins(pins: readonly Pin[], { signal }: Required<AbortOptions>): ReturnType<BackupState['restorePins']> {
     const { consensus, state } = this.#parts
     const cids = pins.map(({ cid }) => cid)
+    await this.#requirePrivacyOf(pins, { signal })
     const renews = await this.#parts.mayImport({ signal })
     await this.#parts.pins.refresh('linearizable', { signal })
     const before = (await this.#read(cids)).map(withoutOwners)
@@ -139,6 +157,30 @@ export class LocalBackupState implements BackupState {
     )
   }
 
+  async preparePrivacy(call: Required<AbortOptions>): Promise<readonly string[]> {
+    const isTemporary = (error: unknown): boolean => error instanceof FeatureOffError
+    try {
+      await retry(() => this.#requirePrivacy(call), { ...call, firstPauseMs: 100, timeoutMs: LEVEL_MS, isTemporary })
+      return []
+    } catch (error) {
+      if (!isTemporary(error)) throw error
+      return [errorMessage(error)]
+    }
+  }
+
+  #requirePrivacy(call: AbortOptions): Promise<void> {
+    return this.#parts.privacySwitch.require('no pin can be private', call)
+  }
+
+  async #requirePrivacyOf(pins: readonly Pin[], call: AbortOptions): Promise<void> {
+    if (pins.some((pin) => privacyBits(pin) !== 0)) await this.#requirePrivacy(call)
+  }
+
+  async publish(pins: readonly SavedStamp[], { signal }: Required<AbortOptions>): Promise<number> {
+    await this.#parts.pins.refresh('linearizable', { signal })
+    return await publishRestored(this.#parts, pins, { signal })
+  }
+
   async claimed(
     asked: Parameters<BackupState['claimed']>[0],
     { signal }: Required<AbortOptions>
@@ -151,6 +193,10 @@ export class LocalBackupState implements BackupState {
     claims: readonly SavedClaim[],
     { signal }: Required<AbortOptions>
   ): ReturnType<BackupState['restoreClaims']> {
+    await this.#requirePrivacyOf(
+      claims.map(({ pin }) => pin),
+      { signal }
+    )
     await this.#parts.pins.refresh('linearizable', { signal })
     return await restoreClaims(this.#parts, claims, { signal })
   }
@@ -249,12 +295,20 @@ const isPresent = (saved: Pin, claimed: ClaimedPin | undefined): boolean =>
 
 /**
  * Widens the cluster's direct pin so that it also keeps all the content of the saved pin. The direct pin's name and
- * metadata are preserved.
+ * metadata are preserved. It is private if one of the two is.
  */
 function widened(own: Pin, saved: Pin): Pin {
   const { type, reference, mode, maxDepth } = saved
   const metadata = type === 'pin' ? own.metadata : { ...own.metadata, ...saved.metadata }
-  return { ...merge([own, saved]), type, reference, mode, maxDepth, metadata }
+  return {
+    ...merge([own, saved]),
+    type,
+    reference,
+    mode,
+    maxDepth,
+    metadata,
+    ...(own.private === true && { private: true })
+  }
 }
 
 const MARK = Buffer.from(LINEAGE)
@@ -277,11 +331,12 @@ async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<
     if (claims.length > 0) yield claims.map((claim) => ({ ...claim, pin: escaped(claim.pin) }))
   }
   for await (const page of view.treePages({ signal })) {
-    const trees = page.flatMap(({ id, current, bytes, keepMs }): (Uint8Array | SavedClaim)[] => {
+    const trees = page.flatMap(({ id, current, bytes, keepMs, isPublic }): (Uint8Array | SavedClaim)[] => {
       // An empty tree must not count as a pin, or a backup of an emptied cluster could displace the last useful one.
       if (current === undefined || isEmptyVersion(current)) return []
       const pin = { ...pinOfTree(id, current, current.outer ?? current.root), name: `files${id && ` of ${id}`}` }
       if (keepMs !== undefined) pin.metadata = { ...pin.metadata, [TREE_RETENTION]: String(keepMs) }
+      if (isPublic) pin.metadata = { ...pin.metadata, [publicTreeMark]: 'true' }
       return [id === '' ? encodePin(pin) : { owner: id, pin, bytes }]
     })
     if (trees.length > 0) yield trees

@@ -31,6 +31,8 @@ export type Server = Pick<
   | 'pins'
   | 'shards'
   | 'mayImport'
+  | 'privacy'
+  | 'privacySwitch'
   | 'tokens'
   | 'allocate'
   | 'monitor'

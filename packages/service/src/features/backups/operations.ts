@@ -68,7 +68,10 @@ export function backupOperations(peer: Peer, backupState: BackupState): BackupAp
       refuseIfReadOnly()
       return await extras[kind === 'tokens' ? 'restoreTokens' : 'restoreServices'](value, signal)
     },
-    ...guardWrites(backupState, refuseIfReadOnly, { reads: ['owners', 'series'], writes: ['restoreOwners'] }),
+    ...guardWrites(backupState, refuseIfReadOnly, {
+      reads: ['owners', 'series'],
+      writes: ['restoreOwners', 'preparePrivacy', 'publish']
+    }),
     async restoreSeries(json, isPartial, { signal }) {
       refuseIfReadOnly()
       return await restoreLine(parts, json, isPartial, { signal })

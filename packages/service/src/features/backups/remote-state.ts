@@ -3,7 +3,7 @@
  * idempotent, so it can be retried at another server.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, fallbackOn } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '@quorate/ports'
 import { answer, inBatches, relay } from '../../client-role/relay.ts'
@@ -35,6 +35,13 @@ export function remoteBackupState(client: ServerCalls): BackupState {
       const read = (cids: CidString[]) => link.collect('read pins', backup.pins, { cids }, call, policy)
       const found = new Map((await inBatches(all, MAX_CIDS, read)).map(decodePin).map(({ pin }) => [pin.cid, pin]))
       return all.map((cid) => found.get(cid))
+    },
+    // For 0.26.0: it lacks this call.
+    preparePrivacy: (call) =>
+      state.preparePrivacy(call).catch(fallbackOn('unknown-method', ['a server runs a release without private pins'])),
+    async publish(all, call) {
+      const counts = await inBatches(all, MAX_CIDS, async (some) => [await state.publish(some, call)])
+      return counts.reduce((sum, count) => sum + count, 0)
     },
     claimed: (all, call) => inBatches(all, MAX_CIDS, (some) => state.claimed(some, call)),
     restorePins: (all, call) => bySize(all, (some) => state.restorePins(some, call)),

@@ -17,15 +17,15 @@ import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/i
 import { cidText, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
 import type { BackupState, RefusedUpload, TreesApi } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import { isCid } from '../../cluster/rpc/schemas.ts'
 import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
 import { type CopyCount, hasCopy, type ManyCopies } from '../../pins/copies/many-copies.ts'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
-import { isOuterLineage, lineageOf, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
+import { withoutLineage } from '../../state/pins/marks.ts'
 import { erasedMessage } from '../../state/takedown/erase-ops.ts'
 import type { Peer } from './needs.ts'
-import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
+import { settlePrivacy } from './restored-privacy.ts'
+import { commitSaved, findSaved, readLine, rootOfShard, type SavedPin, savedTreeOf } from './saved-pins.ts'
 
 const PINS_PER_TURN = 128
 const CONCURRENT_WALKS = 16
@@ -37,9 +37,9 @@ const LEFT_OUT_WITH_BYTES = 8
 
 export interface RestorePinsComponents extends Pick<Peer, 'id' | 'pins' | 'members' | 'ipfsNodeOf' | 'denyList'> {
   readonly backupState: BackupState
-  readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
+  readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock' | 'embedded'>
   readonly manyCopies: ManyCopies
-  readonly trees: Pick<TreesApi, 'restore'>
+  readonly trees: Pick<TreesApi, 'restore' | 'restoresPublicly'>
   /**
    * Called for each erased block that the request contained. The blocks that it links to may have been stored, and need
    * to be cleaned up.
@@ -59,6 +59,7 @@ interface Entry extends SavedPin {
   pin: Pin
   bytes?: number | undefined
   exists: boolean
+  readonly note?: string | undefined
   /** The reason why the pin's content is incomplete. Undefined if it is complete. */
   gap?: string | undefined
   /**
@@ -73,12 +74,12 @@ type LeftOut = Map<CidString, Uint8Array | undefined>
 export async function restorePins(
   parts: RestorePinsComponents,
   { lines, blocks }: RestoreRequest,
-  { allowIncomplete }: RestoreQuery,
+  query: RestoreQuery,
   signal: AbortSignal
 ): Promise<readonly RestoredPin[]> {
   const { backupState, connector, manyCopies } = parts
   const results: RestoredPin[] = []
-  const entries: Entry[] = []
+  const read: Entry[] = []
   const left: LeftOut = new Map()
   // The erased blocks are reported when the request ends, because the blocks that they link to have arrived by then.
   await using _erasing = {
@@ -91,7 +92,7 @@ export async function restorePins(
     try {
       const saved = readLine(line)
       const erased = [saved.pin.cid, rootOfShard(saved.pin)].find((cid) => cid && isErased(parts, parseCid(cid)))
-      if (erased === undefined) entries.push({ at, ...saved, exists: false })
+      if (erased === undefined) read.push({ at, ...saved, exists: false })
       else {
         results[at] = refused(erasedMessage(erased))
         left.set(erased, undefined)
@@ -100,15 +101,31 @@ export async function restorePins(
       results[at] = refused(errorMessage(error))
     }
   }
-  const asked = entries.map(({ pin, owner }) => ({ cid: pin.cid, owner }))
-  const existing = await findSaved(backupState, asked, signal)
-  for (const [at, entry] of entries.entries()) entry.exists = existing[at] !== undefined
-  const nodes = await chooseReceivers(parts, entries, existing, signal)
+  const asked = read.map(({ pin, owner }) => ({ cid: pin.cid, owner }))
+  const found = await findSaved(backupState, asked, signal)
+  const settled = await settlePrivacy(parts, read, found, query, signal)
+  const isPublic = settled.length > 0 && settled.every((one) => one.isPublic)
+  const entries: Entry[] = []
+  const existing: (Pin | undefined)[] = []
+  for (const [position, entry] of read.entries()) {
+    const { pin, note, refusal = isPublic || connector.embedded ? undefined : WITH_KUBO } = settled[position]!
+    if (refusal !== undefined) results[entry.at] = refused(refusal)
+    else {
+      entries.push({ ...entry, pin, note, exists: found[position] !== undefined })
+      existing.push(found[position])
+    }
+  }
+  if (entries.length === 0 && lines.length > 0) {
+    // The caller reads the answer only when it has sent everything.
+    for await (const _block of blocks) signal.throwIfAborted()
+    return results
+  }
+  const nodes = await chooseReceivers(parts, entries, existing, isPublic, signal)
 
   const dag = new UploadedDag()
   const copyTo = { nodes, count: Math.min(1, nodes.length) }
   const { release } = await connector
-    .putBlocks(noted(parts, blocks, dag, left), { signal, copyTo })
+    .putBlocks(noted(parts, blocks, dag, left), { signal, copyTo, isPublic })
     .catch((error: unknown) => {
       throw error instanceof IpfsRequestError && error.code === 'corrupt'
         ? new BadRequestError(error.message, { cause: error })
@@ -122,8 +139,8 @@ export async function restorePins(
       const { at, gap, isErased } = entry
       if (trees.has(entry)) return false
       // A tree must have all its blocks. An incomplete one can only become an ordinary pin.
-      if (entry.isTree) entry.pin = withoutLineage(entry.pin)
-      if (gap === undefined || (allowIncomplete && isErased !== true)) return true
+      if (entry.isTree) entry.pin = { ...withoutLineage(entry.pin), private: !savedTreeOf(entry).isPublic }
+      if (gap === undefined || (query.allowIncomplete && isErased !== true)) return true
       results[at] = refused(gap)
       return false
     })
@@ -137,7 +154,7 @@ export async function restorePins(
         // if another claimant pins the CID recursively.
         const isWhole = entry.gap === undefined && (result.pin.mode === entry.pin.mode || result.pin.mode === 'direct')
         Object.assign(entry, { pin: result.pin, exists: !result.isNew })
-        const note = entry.gap === undefined ? '' : WITHOUT_CONTENT
+        const note = entry.gap === undefined ? (entry.note ?? '') : WITHOUT_CONTENT
         results[entry.at] = { outcome: result.isNew ? 'restored' : 'present', note }
         if (isWhole && result.pin.type !== 'meta-pin') awaited.push(entry)
       }
@@ -157,15 +174,11 @@ export async function restorePins(
 
 async function restoreTree(
   { trees }: RestorePinsComponents,
-  { pin, owner = '' }: SavedPin,
+  saved: SavedPin,
   signal: AbortSignal
 ): Promise<RestoredPin> {
-  const { cid, replicationFactorMin, replicationFactorMax } = pin
-  const copies = { replicationFactorMin, replicationFactorMax }
-  const period = pin.metadata[TREE_RETENTION] ?? ''
-  const keepMs = /^\d{1,13}$/.test(period) ? Number(period) : undefined
   try {
-    return await trees.restore({ tree: owner, cid, keepMs, isOuter: isOuterLineage(lineageOf(pin)), copies }, signal)
+    return await trees.restore(savedTreeOf(saved), signal)
   } catch (error) {
     signal.throwIfAborted()
     return refused(`cannot restore the tree of files: ${errorMessage(error)}`)
@@ -174,15 +187,18 @@ async function restoreTree(
 
 const WITHOUT_CONTENT = 'pinned without all of its content, because the backup lacks some'
 
+const WITH_KUBO =
+  'it is private, and this peer uses Kubo, which cannot withhold blocks. Restore it through a peer with the embedded IPFS node'
+
 const refused = (note: string): RestoredPin => ({ outcome: 'refused', note })
 
-function withCopies({ outcome }: RestoredPin, count: CopyCount): RestoredPin {
+function withCopies({ outcome, note: earlier }: RestoredPin, count: CopyCount): RestoredPin {
   const { pin, copies, wanted, cause } = count
   if (!hasCopy(count)) return refused(`it is pinned, but no peer has stored it yet. Restore it again: ${cause}`)
   if (copies < wanted) return { outcome, note: `pinned with only ${copies} of ${wanted} copies so far: ${cause}` }
   const min = pin.replicationFactorMin
   const note = `pinned with ${wanted} of the ${min} copies that it asks for, because no more peers can hold it`
-  return { outcome, note: wanted < min ? note : '' }
+  return { outcome, note: wanted < min ? note : earlier }
 }
 
 /**
@@ -194,6 +210,7 @@ async function chooseReceivers(
   { members, pins, ipfsNodeOf, id }: RestorePinsComponents,
   entries: readonly Entry[],
   existing: readonly (Pin | undefined)[],
+  isPublic: boolean,
   signal: AbortSignal
 ): Promise<readonly PeerIdString[]> {
   const all = holderIds(members)
@@ -212,17 +229,12 @@ async function chooseReceivers(
     const holders = new Set(existing.flatMap((pin) => (pin === undefined ? [] : holdersOf(pin, members))))
     if (holders.size <= FEW_PEERS) peers = [...holders]
   }
-  return peers.flatMap((peer) => (peer === id ? undefined : ipfsNodeOf(peer)) ?? [])
+  // A storing member fetches private content only once it is allocated there.
+  const storing = new Set(members.list().flatMap((member) => (member.storing && !isPublic ? member.id : [])))
+  return peers.flatMap((peer) => (peer === id || storing.has(peer) ? undefined : ipfsNodeOf(peer)) ?? [])
 }
 
 const isErased = ({ denyList }: RestorePinsComponents, cid: CID): boolean => denyList.get().block(cid) === 'erased'
-
-/**
- * Returns the root to which a shard belongs. The metadata value is validated, because a backup may contain any text
- * there.
- */
-const rootOfShard = ({ type, metadata }: Pin): CidString | undefined =>
-  type === 'shard-pin' && isCid(metadata[SHARD_OF] ?? '') ? metadata[SHARD_OF] : undefined
 
 /**
  * Passes the blocks on and records them in `dag`. Erased blocks are skipped and recorded in `left`, so that the other

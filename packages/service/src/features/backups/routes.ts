@@ -115,6 +115,13 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
     yield await peer.backup.restore(() => readRestore(request.raw, sender, signal), query, signal)
   })
 
+  server.object(routes.backupPrivacy, ({ signal }) => peer.backup.preparePrivacy({ signal }))
+  server.object(routes.backupPublish, ({ body, signal }) => {
+    if (body.length > backupLimits.cids) throw new ApiError('too-large', `a request may have ${backupLimits.cids} CIDs`)
+    for (const { owner } of body) if (owner) parseOwnerName(owner)
+    return peer.backup.publish(body, { signal })
+  })
+
   server.stream(routes.backupOwners, async function* ({ sender, signal }) {
     for await (const json of peer.backup.owners({ signal })) {
       if (!isOwnAdmin(sender)) throw ownersRefusal(sender)

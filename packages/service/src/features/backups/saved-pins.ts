@@ -10,11 +10,21 @@ import {
   type Pin,
   parseJson,
   parseOwnerName,
-  pinCodec
+  pinCodec,
+  publicTreeMark
 } from '@quorate/client/api'
-import type { BackupState, RestoreResult, SavedClaim } from '@quorate/ports'
+import type { BackupState, RestoreResult, SavedClaim, SavedTree } from '@quorate/ports'
+import { isCid } from '../../cluster/rpc/schemas.ts'
 import { completePin, OWNER_PIN } from '../../state/import/complete-pin.ts'
-import { isTreeUpload, LINEAGE, lineageOf, withoutLineage } from '../../state/pins/marks.ts'
+import {
+  isOuterLineage,
+  isTreeUpload,
+  LINEAGE,
+  lineageOf,
+  SHARD_OF,
+  TREE_RETENTION,
+  withoutLineage
+} from '../../state/pins/marks.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
 
 export interface SavedPin {
@@ -65,6 +75,26 @@ function readObject(json: Record<string, unknown>): SavedPin {
     throw new DecodeError('pin.bytes', `${JSON.stringify(bytes)?.slice(0, 40)} is not a size`)
   return { pin: completePin({ ...rest, type: 'pin' }), owner: parseOwnerName(owner), bytes }
 }
+
+export function savedTreeOf({ pin, owner = '' }: SavedPin): SavedTree {
+  const { cid, replicationFactorMin, replicationFactorMax, metadata } = pin
+  const period = metadata[TREE_RETENTION] ?? ''
+  return {
+    tree: owner,
+    cid,
+    keepMs: /^\d{1,13}$/.test(period) ? Number(period) : undefined,
+    isOuter: isOuterLineage(lineageOf(pin)),
+    copies: { replicationFactorMin, replicationFactorMax },
+    isPublic: metadata[publicTreeMark] === 'true'
+  }
+}
+
+/**
+ * Returns the root to which a shard belongs. The metadata value is validated, because a backup may contain any text
+ * there.
+ */
+export const rootOfShard = ({ type, metadata }: Pin): CidString | undefined =>
+  type === 'shard-pin' && isCid(metadata[SHARD_OF] ?? '') ? metadata[SHARD_OF] : undefined
 
 /**
  * Splits the items by claimant, and makes one call for the operators' items and then one for the owners' items.

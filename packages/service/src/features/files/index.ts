@@ -30,7 +30,7 @@ import { PublishedSearches } from './published-search.ts'
 import { withPurged } from './purged-files.ts'
 import { TreeQueue } from './queue.ts'
 import { remoteTrees } from './remote-trees.ts'
-import { restoreTree } from './restore-tree.ts'
+import { restoresPublicly, restoreTree } from './restore-tree.ts'
 import { Rollbacks } from './rollback.ts'
 import { fileRoutes } from './routes.ts'
 import { TreeFiles } from './tree-files.ts'
@@ -153,6 +153,8 @@ function onEveryPeer(
           await link.setPublic(tree, isPublic, call)
           return await new TreeFiles(parts, tree).state(call)
         },
+        restoresPublicly: async (saved, signal) =>
+          restoresPublicly(await link.read(saved.tree, true, { signal }), saved),
         restore(saved, signal) {
           const tree = new TreeFiles(parts, saved.tree)
           const repair = () => tree.repair({ signal })

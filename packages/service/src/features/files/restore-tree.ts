@@ -10,6 +10,7 @@ import type { ThreadEditor } from '@quorate/ipfs/edit'
 import type { SavedTree } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import type { PeerParts } from '../feature.ts'
+import type { TreeRecord } from './calls.ts'
 import type { Change } from './change.ts'
 import { awaitMinimum } from './copies.ts'
 import { textOf } from './folders.ts'
@@ -31,16 +32,31 @@ interface RestoreTreeComponents extends Pick<PeerParts, 'connector' | 'copies'> 
   readonly repair: () => Promise<readonly string[]>
 }
 
+/**
+ * Returns whether a saved tree is public after its restore. A restore changes the privacy of no file that the cluster's
+ * tree has, so it makes only an empty tree public.
+ *
+ * @throws {Error} if the saved tree is private, and the cluster's tree would publish it
+ */
+export function restoresPublicly(present: TreeRecord, { tree, cid, isPublic }: SavedTree): boolean {
+  if (present.isPublic !== true) return isPublic && present.root === EMPTY_FOLDER && present.outerRoot === undefined
+  if (isPublic || cid === present.root || cid === present.outerRoot) return true
+  const command = `quorate-ctl files public off${tree && ` --owner ${tree}`}`
+  throw new Error(`the saved tree is private, and the cluster's tree is public. Run "${command}", and restore again`)
+}
+
 export async function restoreTree(
   parts: RestoreTreeComponents,
-  { tree, cid, isOuter, copies, keepMs }: SavedTree,
+  saved: SavedTree,
   signal: AbortSignal
 ): Promise<RestoredPin> {
+  const { tree, cid, isOuter, copies, keepMs } = saved
   const { connector, link, send } = parts
   using editor = openEditor(connector, cid, signal)
   const root = isOuter ? (await editor.linkAt('/files'))?.cid : cid
   if (root === undefined) throw new Error(`${cid} is not the outer root of a tree, because it has no folder "files"`)
   const present = await link.read(tree, true, { signal })
+  const isPublic = restoresPublicly(present, saved)
   const files = await filesToAdd(editor.fork(present.root), present.root, root, signal)
   const removedIn = (outer: CidString | undefined) => new RemovedFiles(readFolders(connector, signal), outer)
   const removed = isOuter ? await removedToAdd(removedIn(present.outerRoot), removedIn(cid)) : []
@@ -48,6 +64,11 @@ export async function restoreTree(
   const name = tree === '' ? 'the tree of files' : `the tree of the owner ${tree}`
   if (files !== undefined && files.path !== '/')
     notes.push(`${name} is not empty, so the saved one is in ${files.path}`)
+  if (saved.isPublic && !isPublic) notes.push(`${name} stays private, although the saved one was public`)
+  if (isPublic && present.isPublic !== true) {
+    await link.setPublic(tree, true, { signal })
+    notes.push(`${name} is public, as it was`)
+  }
   const isNew = present.revision === 0
   const hasSameCopies =
     present.replicationFactorMin === copies.replicationFactorMin &&

@@ -4,6 +4,7 @@
  * Kubo daemon or a pinning service. The first two prepare the data folder, and the running peer completes their work.
  */
 
+import { parseContentPath } from '@quorate/client/api'
 import { withoutOwners } from '../../state/pins/claims.ts'
 import type { Feature, FeatureParts } from '../feature.ts'
 import { migrationMethods } from './calls.ts'
@@ -41,10 +42,13 @@ async function onEveryPeer(peer: Peer, pinset: MigrationComponents['pinset']): P
     workers: migration === undefined ? [] : [migration],
     async whenReady(signal) {
       if (config.ipfsConnector.kind !== 'embedded') return
-      await Promise.all([
-        addKuboNames(config.folder, api.names, loggerFor('names'), signal),
-        addKuboFiles(peer, loggerFor('migration'), signal)
-      ])
+      const files = addKuboFiles(peer, loggerFor('migration'), signal)
+      async function isWithheld(value: string): Promise<boolean> {
+        await files
+        const { namespace, root } = parseContentPath(value)
+        return namespace === 'ipfs' && !(await peer.pins.mayReveal(root, { signal }))
+      }
+      await Promise.all([addKuboNames(config.folder, api.names, loggerFor('names'), signal, isWithheld), files])
     }
   }
 }

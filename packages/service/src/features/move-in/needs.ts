@@ -2,5 +2,5 @@
 
 import type { PeerParts, ServerParts } from '../feature.ts'
 
-export type Peer = Pick<PeerParts, 'api' | 'config' | 'rpc' | 'members' | 'leader' | 'connector' | 'loggerFor'>
+export type Peer = Pick<PeerParts, 'api' | 'config' | 'rpc' | 'members' | 'leader' | 'pins' | 'connector' | 'loggerFor'>
 export type Server = Pick<ServerParts, 'consensus' | 'state'>

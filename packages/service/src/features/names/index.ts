@@ -20,6 +20,7 @@ import { guardNames } from './own/guard.ts'
 import { NameContents } from './own/name-content.ts'
 import { createOwnNames } from './own/on-server.ts'
 import { viewNames } from './own/owner-view.ts'
+import { publishingContent } from './own/publish-content.ts'
 import { remoteNames } from './own/remote-names.ts'
 import { nameRoutes } from './own/routes.ts'
 import { createSeries } from './versions/on-server.ts'
@@ -79,12 +80,13 @@ function onEveryPeer(peer: Peer, ownNames: OwnNames, series: SeriesParts): Featu
     ...peer,
     versions,
     pins: listedPins(peer.pins),
+    mayReveal: (cid, call) => peer.pins.mayReveal(cid, call),
     blocks: (cids, signal) => peer.blocks.read('names', cids, signal)
   })
   const ownerParts = { ...peer, series }
   return {
     api: {
-      names: guardNames(ownNames, contents, refuseIfReadOnly),
+      names: publishingContent(guardNames(ownNames, contents, refuseIfReadOnly), peer),
       follows: guardFollows(series.follows, refuseIfReadOnly),
       versions: versionOperations({
         ...peer,

@@ -23,4 +23,4 @@ export type Peer = Pick<
   | 'status'
   | 'refuseIfReadOnly'
 >
-export type Server = Pick<ServerParts, 'consensus' | 'state' | 'pins' | 'shards' | 'isLeader' | 'checks'>
+export type Server = Pick<ServerParts, 'consensus' | 'state' | 'pins' | 'shards' | 'privacy' | 'isLeader' | 'checks'>

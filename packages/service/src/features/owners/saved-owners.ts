@@ -12,6 +12,7 @@ import {
   type Owner,
   ownerCodec,
   type Pin,
+  type PinOptions,
   parseJson,
   parseOwnerName,
   pinCodec
@@ -20,6 +21,7 @@ import type { RestoreResult, SavedClaim } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
+import type { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
 import { completePin } from '../../state/import/complete-pin.ts'
 import { splitBatch } from '../../state/log/ops.ts'
 import { listedPin, type OwnedContent, ownClaim } from '../../state/owners/owned-content.ts'
@@ -39,6 +41,7 @@ const PINS_PER_TURN = 256
 export interface SavedOwnersComponents {
   readonly state: Pick<PinsetState, 'owners' | 'get'>
   readonly ownerLog: Pick<OwnerLog, 'create' | 'claim'>
+  readonly privacy: Pick<PinPrivacy, 'decide'>
   /** Validates a saved pin and allocates peers to it. */
   readonly allocated: (saved: Pin) => Pin
 }
@@ -105,8 +108,8 @@ export async function restoreClaims(
     const present = content !== undefined && isManaged(pin) ? listedPin(content) : own
     if (present !== undefined && !isExpired(present) && keepsAllOf(present, pin)) return undefined
     const holders = (await state.get(pin.cid))?.allocations ?? []
-    // Merge with the owner's existing direct pin, so that its name and metadata are kept.
-    const wanted = own === undefined ? pin : merge([own, pin])
+    // Merge with the owner's existing direct pin, so that its name and metadata are kept, and it is not published.
+    const wanted = own === undefined ? pin : { ...merge([own, pin]), ...(own.private === true && { private: true }) }
     return { pin: allocated({ ...wanted, allocations: holders.length > 0 ? holders : pin.allocations }), bytes }
   })
   const results: RestoreResult[] = []
@@ -145,9 +148,17 @@ export async function restoreOwners(
       notes.push(`the owner ${owner} keeps its limits, which differ from those of the backup`)
   })
   const waiting = rows.flatMap(({ owner, pin }) => (pin === undefined || isExpired(pin) ? [] : { owner, pin }))
-  const outcomes = await claimMissing(parts, waiting, call, async ({ pin }, content) =>
-    content?.request !== undefined || keepsAllOf(lastingPin(content), pin) ? undefined : { pin }
-  )
+  const outcomes = await claimMissing(parts, waiting, call, async ({ pin }, content) => {
+    const own = lastingPin(content)
+    if (content?.request !== undefined || keepsAllOf(own, pin)) return undefined
+    // A pin that says nothing is decided like a new request, because the cluster may hold its content only privately.
+    const decided = await parts.privacy.decide(
+      { cid: pin.cid, options: pin as PinOptions },
+      { own, source: undefined },
+      call
+    )
+    return { pin: { ...pin, private: decided.options.private, isForeign: decided.options.isForeign } }
+  })
   for (const [at, { owner, pin }] of waiting.entries()) {
     const outcome = outcomes[at]
     if (outcome instanceof Error) notes.push(`the queued pin ${pin.cid} of ${owner} is left out: ${outcome.message}`)

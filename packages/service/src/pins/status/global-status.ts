@@ -16,6 +16,7 @@ import type {
   StatusCounts,
   TrackerStatus
 } from '@quorate/client/api'
+import { isPrivate } from '@quorate/client/api'
 import type { CopyLabel, CopyPage, Member, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { decodePin } from '../../state/pins/pin-codec.ts'
 import { concerns, settledStatus } from '../tracker/decide.ts'
@@ -79,7 +80,7 @@ export const withGap = (copy: PinInfoShort, gap: ContentGap | undefined): PinInf
 /** Builds the cluster-wide status of a CID from its pin, if there is one, and the status on each peer. */
 export function globalOf(
   cid: CidString,
-  pin: Pick<Pin, 'name' | 'allocations' | 'origins' | 'timestampMs' | 'metadata'> | undefined,
+  pin: Pick<Pin, 'name' | 'allocations' | 'origins' | 'timestampMs' | 'metadata' | 'private'> | undefined,
   peerMap: Record<PeerIdString, PinInfoShort>,
   nowMs: number
 ): GlobalPinInfo {
@@ -90,7 +91,8 @@ export function globalOf(
     origins: pin?.origins ?? [],
     createdMs: pin?.timestampMs ?? nowMs,
     metadata: pin?.metadata ?? {},
-    peerMap
+    peerMap,
+    ...(pin !== undefined && isPrivate({ ...pin, cid }) && { private: true })
   }
 }
 

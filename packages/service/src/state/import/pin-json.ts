@@ -4,7 +4,17 @@
  * before 0.12 wrote. Used by `cli/state-command.ts` and `features/move-in/`.
  */
 
-import { decodeWithLineFeeds, encodeLine, InvalidTextError, type Pin, parseJson, pinCodec } from '@quorate/client/api'
+import {
+  decodeWithLineFeeds,
+  encodeLine,
+  InvalidTextError,
+  isPrivate,
+  type Pin,
+  parseJson,
+  pinCodec,
+  resemblesTreePin,
+  treeMark
+} from '@quorate/client/api'
 import { completePin } from './complete-pin.ts'
 
 /**
@@ -13,7 +23,19 @@ import { completePin } from './complete-pin.ts'
  */
 const MAX_PIN_CHARACTERS = 16 * 1024 * 1024
 
-export const writePinLine = (pin: Pin): string => encodeLine(pinCodec, pin)
+export function writePinLine(pin: Pin): string {
+  const line = encodeLine(pinCodec, pin)
+  return isNamedLikeTree(pin) && !isPrivate(pin) ? `${line.slice(0, -2)},"private":false}\n` : line
+}
+
+/** Whether a pin may be the root of a tree, or an upload into one, as an export without privacy has written it. */
+const isNamedLikeTree = ({ name, metadata, expireAtMs }: Pin): boolean =>
+  /^(?:files|upload)/.test(name) &&
+  Object.keys(metadata).length === 0 &&
+  resemblesTreePin({ name, metadata: { [treeMark]: expireAtMs === undefined ? 'files' : 'upload' } })
+
+/** Whether a pin that was read from a file is private although it does not say so. */
+export const isFormerTree = (pin: Pin): boolean => pin.private === undefined && isNamedLikeTree(pin)
 
 /** The file contains no pins, or an invalid one. */
 export class PinFileError extends Error {

@@ -81,11 +81,16 @@ export async function copyContent(kubo: KuboReader, init: CopyContentInit): Prom
 async function copyPin(
   kubo: KuboReader,
   node: IpfsConnector,
-  { cid, mode, filesRoot }: HeldPin,
+  { cid, mode, filesRoot, isPublic }: HeldPin,
   signal: AbortSignal
 ): Promise<string | undefined> {
   const verify = () => node.verifyPin!({ cid, mode }, { signal })
-  if ((await node.pinLsCid(cid, { signal })) !== undefined && (await verify()).isWhole) return undefined
+  const pinning = { mode, isPrivate: isPublic !== true }
+  if ((await node.pinLsCid(cid, { signal })) !== undefined && (await verify()).isWhole) {
+    // A run beside the running peer could not read the pinset, and has pinned everything privately.
+    await node.pin(cid, { ...pinning, signal })
+    return undefined
+  }
   let broken: unknown
   async function* blocks(): AsyncGenerator<IpfsBlock> {
     async function* entries() {
@@ -108,7 +113,7 @@ async function copyPin(
   try {
     if (broken !== undefined) throw broken
     using deadline = new Deadline(STALL_MS, signal, () => new IpfsRequestError('Kubo has not sent all of its blocks'))
-    await node.pin(cid, { mode, signal: deadline.signal, onProgress: () => deadline.resume() })
+    await node.pin(cid, { ...pinning, signal: deadline.signal, onProgress: () => deadline.resume() })
   } finally {
     upload.release()
   }

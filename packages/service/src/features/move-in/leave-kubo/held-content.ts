@@ -22,6 +22,8 @@ export interface HeldPin extends PinRoot {
    */
   readonly isPending?: boolean
   readonly isInTrash?: boolean
+  /** True if the pin is known to be public. The running peer publishes any other pin that the pinset calls public. */
+  readonly isPublic?: boolean
   /** Set if this pin only keeps Kubo's mutable files. It is their root, which is exported instead of `cid`. */
   readonly filesRoot?: string
 }
@@ -40,7 +42,7 @@ export interface HeldContentInit {
    * The pins that the pinset allocates to this peer, if the pinset is available. They are added because the tracker may
    * have missed or lost some.
    */
-  readonly allocated: AsyncIterable<PinRoot> | readonly PinRoot[]
+  readonly allocated: AsyncIterable<HeldPin> | readonly HeldPin[]
   readonly signal: AbortSignal
 }
 
@@ -53,9 +55,9 @@ export async function readHeldContent(kubo: KuboReader, init: HeldContentInit): 
     timeoutMs: 30_000,
     isTemporary: () => init.isRunning
   })
-  for await (const { cid, mode } of init.allocated) {
+  for await (const { cid, mode, isPublic } of init.allocated) {
     const known = held.get(idOf(cid))
-    held.set(idOf(cid), known?.isInTrash ? known : { ...known, cid, mode })
+    held.set(idOf(cid), known?.isInTrash ? known : { ...known, cid, mode, ...(isPublic && { isPublic }) })
   }
   const own: HeldContent['own'][number][] = []
   for await (const pin of kubo.pins({ signal })) {

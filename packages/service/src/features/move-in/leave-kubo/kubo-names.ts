@@ -29,6 +29,9 @@ export type KuboName = z.infer<typeof kuboName>
 
 type Names = Pick<OwnNames, 'restore' | 'get' | 'publish'>
 
+/** Whether strangers cannot get the content that the value of a name points to. */
+type IsWithheld = (value: string) => Promise<boolean>
+
 const fileIn = (folder: string): string => join(folder, 'kubo-names.json')
 
 export const saveKuboNames = (folder: string, names: readonly KuboName[]): Promise<void> =>
@@ -37,13 +40,19 @@ export const saveKuboNames = (folder: string, names: readonly KuboName[]): Promi
     : replaceFile(fileIn(folder), encodeCheckedJson(names), { mode: 0o600 })
 
 /** Adds the names from `kubo-names.json`, if the file exists. It retries until all are added or the signal aborts. */
-export async function addKuboNames(folder: string, names: Names, log: Logger, signal: AbortSignal): Promise<void> {
+export async function addKuboNames(
+  folder: string,
+  names: Names,
+  log: Logger,
+  signal: AbortSignal,
+  isWithheld: IsWithheld = async () => false
+): Promise<void> {
   const backoff = new Backoff(1000, 5 * 60_000)
   do {
     try {
       const failures: string[] = []
       for (const name of z.array(kuboName).parse(decodeCheckedJson(await readFile(fileIn(folder))))) {
-        await add(name, names, signal).then(
+        await add(name, names, isWithheld, signal).then(
           (label) => log.info({ label, kubo: name.label }, 'the cluster has a name of Kubo'),
           (error: unknown) => failures.push(`${JSON.stringify(name.label)}: ${errorMessage(error)}`)
         )
@@ -58,7 +67,12 @@ export async function addKuboNames(folder: string, names: Names, log: Logger, si
 }
 
 /** Adds one name to the cluster. @returns the label that the name has in the cluster */
-async function add({ label, id, key, sequence, published }: KuboName, names: Names, signal: AbortSignal) {
+async function add(
+  { label, id, key, sequence, published }: KuboName,
+  names: Names,
+  isWithheld: IsWithheld,
+  signal: AbortSignal
+) {
   const saved = {
     key: Buffer.from(key, 'base64'),
     sequence: BigInt(sequence),
@@ -71,8 +85,10 @@ async function add({ label, id, key, sequence, published }: KuboName, names: Nam
     return names.restore({ ...saved, label: `${plain}-${id.slice(-8)}` }, { signal })
   })
   const name = await names.get(id, { signal })
-  // The cluster already had the key but no value for it, so Kubo's value is published.
-  if (published !== undefined && name.published === undefined)
+  if (published === undefined) return name.label
+  // Kubo's value is published if the cluster had the key without a value, or if it points into Kubo's mutable files,
+  // which are private now.
+  if (name.published === undefined || (name.published.value === published.value && (await isWithheld(published.value))))
     await names.publish(id, published.value, { ttlMs: published.ttlMs, signal })
   return name.label
 }

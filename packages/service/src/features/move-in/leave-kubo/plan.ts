@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { machineAddresses } from '@quorate/base'
 import { exists, spaceOf } from '@quorate/base/disk'
 import { formatBytes } from '@quorate/base/format-bytes'
+import { isPrivate } from '@quorate/client/api'
 import {
   applySettings,
   type ConfigSetting,
@@ -23,7 +24,6 @@ import {
   sections,
   warningsOf
 } from '@quorate/config'
-import type { PinRoot } from '@quorate/ipfs'
 import type { KuboReader } from '@quorate/ipfs/kubo-reader'
 import { shown } from '@quorate/rules'
 import { openStoredPinset } from '../../../cluster/bootstrap/recover.ts'
@@ -33,6 +33,7 @@ import { readMigration } from '../../../node/data-folder/migration-file.ts'
 import { newDocument } from '../../../node/data-folder/new-document.ts'
 import { folderLayout } from '../../../node/data-folder/paths.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
+import type { HeldPin } from './held-content.ts'
 import { type HeldContent, readHeldContent } from './held-content.ts'
 import { findDenylists, type KuboDenylists } from './kubo-denylists.ts'
 import { subfolderFor } from './kubo-files.ts'
@@ -138,10 +139,11 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   return { ...content, node, filesRoot, denylists, text, back: withKubo(present), document, next, section, roomBytes }
 }
 
-async function* allocatedPins({ config: { folder, consensus }, env }: PlanInit): AsyncGenerator<PinRoot> {
+async function* allocatedPins({ config: { folder, consensus }, env }: PlanInit): AsyncGenerator<HeldPin> {
   const id = (await loadIdentity(folder, env)).peerId.toString()
   await using stored = await openStoredPinset({ folder, ...consensus.raft, id })
-  for await (const pin of stored.pinset.list()) if (concerns(pin, id)) yield pin
+  for await (const pin of stored.pinset.list())
+    if (concerns(pin, id)) yield { cid: pin.cid, mode: pin.mode, isPublic: !isPrivate(pin) }
 }
 
 /** Returns the space available to the embedded node, including the space taken by what an earlier run has copied. */
@@ -165,7 +167,7 @@ export function describePlan(plan: Plan, init: PlanInit): string {
   const network =
     section.network === 'private'
       ? `private, because ${node.privateBecause ?? 'the configuration says so'}`
-      : 'PUBLIC, as Kubo is: it gives content to anyone who knows its CID'
+      : 'PUBLIC, as Kubo is: it gives public content to anyone who knows its CID'
   const names = node.names.map(({ label, published }) => `${shown(label)} -> ${published?.value ?? 'no value'}`)
   const left = [
     ...(own.length === 0

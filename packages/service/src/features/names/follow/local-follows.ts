@@ -130,6 +130,10 @@ export class LocalFollows implements Follows {
     const { writer } = this.#parts
     const [id, owner, path] = [followIdOf(which), ownerIn(which), pathIn(which)]
     checkSeriesOptions(pinOptions)
+    if (pinOptions.private === false)
+      throw new BadRequestError(
+        'a follow cannot be made public, because the name could point to private content. What it fetches from elsewhere is public anyway'
+      )
     const options = writePinOptions({ ...pinOptions, name: pinOptions.name || path }).toString()
     if (options.length > MAX_OPTIONS_CHARACTERS)
       throw new BadRequestError(
@@ -148,10 +152,14 @@ export class LocalFollows implements Follows {
       const before = writer.state.series().get(id) ?? emptySeries(id, 1)
       checkRoom()
       const follow = { sequences: [], error: '', ...known?.follow, path, options }
-      const pin = await writer.pinFor(target.cid, optionsOf(follow), 'follow', owner)
+      const pin = await writer.followedPin(target.cid, optionsOf(follow), owner, call)
       cid = known?.versions[0]?.cid ?? target.cid
-      if (known !== undefined)
-        return (await this.#towards({ ...known, follow }, target, bytes, shared)) ?? { series: { ...known, follow } }
+      if (known !== undefined) {
+        const series = { ...known, follow }
+        const change = (await this.#towards(series, target, call, bytes, shared)) ?? { series }
+        // `--private` also applies to the content that the follow has already.
+        return pinOptions.private === true && change.pin === undefined ? { ...change, pin, bytes } : change
+      }
       const versions = [{ number: 1, cid, atMs: clusterClock.now(), by: '' }]
       return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin, bytes }
     }
@@ -184,7 +192,7 @@ export class LocalFollows implements Follows {
     const target = await this.#lookUp(follow.path, call)
     const replaces = versions[0]?.cid
     const change = (bytes?: number, sharedBytes = 0) =>
-      this.#change(id, (series) => this.#towards(series, target, bytes, { replaces, sharedBytes }), call)
+      this.#change(id, (series) => this.#towards(series, target, call, bytes, { replaces, sharedBytes }), call)
     const owner = ownerIn(id)
     // This throws if the record is older than one seen before, so that its content is not even fetched.
     withSequences(follow, target)
@@ -236,6 +244,7 @@ export class LocalFollows implements Follows {
   async #towards(
     before: FollowSeries,
     target: Target,
+    call: AbortOptions,
     bytes: number | undefined,
     shared?: Shared
   ): Promise<SeriesChange | undefined> {
@@ -247,7 +256,7 @@ export class LocalFollows implements Follows {
     const owner = ownerIn(series.id)
     // The content was not measured, because the follow changed during the lookup. The next lookup measures it.
     if (owner !== undefined && bytes === undefined) return undefined
-    const claim = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
+    const claim = await this.#parts.writer.followedPin(cid, optionsOf(series.follow), owner, call)
     const pin = asSuccessor(claim, series)
     const sharedBytes = shared?.replaces === series.versions[0]?.cid ? shared?.sharedBytes : 0
     return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }

@@ -7,9 +7,9 @@
  */
 
 import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base'
-import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
+import { type CidString, isPrivate, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
 import { blockKey, DAG_PB, inlineBytes, linksOf, PbNode, parseCid, RAW, SHA2_256, unpackCid } from '@quorate/ipfs/dag'
-import type { ListedName, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
+import type { ListedName, OwnerClaims, Pins, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
 import { isOwnersContent } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 import type { CopySurvey } from '../../../pins/copies/copy-survey.ts'
@@ -34,6 +34,8 @@ export interface NameContentComponents extends Pick<PeerParts, 'members' | 'conn
   readonly versions: Pick<VersionStore, 'list'>
   /** Reads blocks from the members only, never from the public network. */
   readonly blocks: ReadBlocks
+  /** @default content in a private pin is private */
+  readonly mayReveal?: Pins['mayReveal']
 }
 
 /** A name whose root has no recursive pin of its own. */
@@ -111,7 +113,7 @@ export class NameContents {
       const place = places.get(blockKey(one.root))
       const judged =
         typeof place === 'object'
-          ? ofPin(place, survey)
+          ? this.#ofPin(one.name, one.root, place, survey)
           : this.#explain(one, hasAskedAll && (isComplete || place === 'nowhere'))
       contents.set(one.name.id, await judged.catch(failed))
     }
@@ -152,9 +154,18 @@ export class NameContents {
     if (inline !== undefined && linksOf(root, inline).length === 0) return kept
     const found = (await Promise.all(spellingsOf(root).map((cid) => pins.get(cid)))).filter((pin) => pin !== undefined)
     const whole = found.find(({ mode, type }) => mode === 'recursive' || type === 'meta-pin')
-    if (whole !== undefined) return await ofPin(whole, survey)
-    if (found[0] !== undefined && (await this.#isOneBlock(root, signal))) return await ofPin(found[0], survey)
+    if (whole !== undefined) return await this.#ofPin(name, root, whole, survey)
+    if (found[0] !== undefined && (await this.#isOneBlock(root, signal)))
+      return await this.#ofPin(name, root, found[0], survey)
     return { name, root, isDirect: found.length > 0 }
+  }
+
+  /** @param pin - a pin that contains the root. If it is private, a public pin may contain the root too */
+  async #ofPin(name: ListedName, root: CID, pin: Pin, survey: Pick<CopySurvey, 'gapOf'>): Promise<NameContent> {
+    const call = () => ({ signal: AbortSignal.timeout(CHECK_MS) })
+    if (!isPrivate(pin) || (await this.#parts.mayReveal?.(root.toString(), call()))) return await ofPin(pin, survey)
+    const advice = `publish it: quorate-ctl name publish ${name.label} ${name.published!.value}`
+    return notKept(`${root} is private, so strangers cannot get it`, advice)
   }
 
   async #isOneBlock(root: CID, signal: AbortSignal): Promise<boolean> {

@@ -115,7 +115,13 @@ export class LocalVersions implements VersionStore {
         )
       checkLasting(await this.#writer.pinOf(cid, ownerIn(name.label)), { mode: 'recursive', expireAtMs: undefined })
       await this.#checkQuota(ownerIn(name.label), series, to)
-      return { series: to.isRollback ? series : withVersion(series, to, call.by ?? ''), name: update.name }
+      // A version is private if it comes from an older backup.
+      const published = await this.#writer.publishing(series, cid)
+      return {
+        series: to.isRollback ? series : withVersion(series, to, call.by ?? ''),
+        name: update.name,
+        ...published
+      }
     }, call)
     return this.#describe(name)
   }
@@ -216,6 +222,7 @@ export class LocalVersions implements VersionStore {
  */
 export function checkVersionOptions(options: PinOptions): void {
   checkSeriesOptions(options)
+  if (options.private === true) throw new BadRequestError('a version cannot be private, because its name publishes it')
   if (options.expireAtMs !== undefined || options.mode === 'direct')
     throw new BadRequestError(
       'the pin of a version cannot expire or be direct, because the name needs all of its content'

@@ -14,6 +14,9 @@ import { claimantOf, readSeries, type Series } from '../../../state/names/series
 import { listedPin } from '../../../state/owners/owned-content.ts'
 import { type ClaimedPin, claimOf, OPERATORS, ownerClaimant, withoutOwners } from '../../../state/pins/claims.ts'
 import { isManaged, MANAGED_BY } from '../../../state/pins/marks.ts'
+import { encodePin } from '../../../state/pins/pin-codec.ts'
+import type { ServerParts } from '../../feature.ts'
+import type { SavedOwnersComponents } from '../../owners/index.ts'
 import { followIdOf, refusalOfFollow } from '../follow/local-follows.ts'
 import type { Server } from '../needs.ts'
 import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from './series-writer.ts'
@@ -22,8 +25,9 @@ const VERSION = 1
 
 type Version = Series['versions'][number]
 
-export interface SavedSeriesComponents extends Pick<Server, 'state' | 'consensus'> {
+export interface SavedSeriesComponents extends Pick<Server, 'state' | 'consensus'>, Pick<ServerParts, 'privacySwitch'> {
   readonly writer: SeriesWriter
+  readonly ownerLog: SavedOwnersComponents['ownerLog']
 }
 
 /** Returns the claimant for the ordinary pins of whoever the series belongs to: an owner or the operators. */
@@ -58,10 +62,17 @@ export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<
     const claims = await Promise.all(series.versions.map(({ cid }) => heldWith(parts, series, cid)))
     const pinned = claims.flatMap((claimed) => claimOf(claimed, plainClaimantOf(series))?.cid ?? [])
     const follow = series.follow && { ...series.follow, error: '' }
+    // The saved pin is public if one of its claims is, so it does not tell which of them are private.
+    const hiddenOf = (claimant: Claimant): CidString[] =>
+      claims.flatMap((claimed) =>
+        claimOf(claimed, claimant)?.private && !claimed!.pin.private ? claimed!.pin.cid : []
+      )
+    const withheld = { pins: hiddenOf(plainClaimantOf(series)), versions: hiddenOf(claimantOf(series)) }
     yield JSON.stringify({
       version: VERSION,
       series: { ...series, revision: 0, pending: [], retired: [], follow },
-      pinned
+      pinned,
+      ...(withheld.pins.length + withheld.versions.length > 0 && { withheld })
     })
   }
 }
@@ -80,7 +91,7 @@ export async function restoreSeries(
   call: AbortOptions
 ): Promise<readonly string[]> {
   const { state, consensus, writer } = parts
-  const { saved, pinned } = read(json)
+  const { saved, pinned, withheld } = read(json)
   await writer.change(() => undefined, call)
   const owner = ownerIn(saved.id)
   const label = saved.follow ? (owner ?? '') + saved.follow.path : state.names().get(withoutOwner(saved.id))?.label
@@ -92,7 +103,18 @@ export async function restoreSeries(
   for (const version of saved.versions) {
     const { cid } = version
     if (isPartial && (await restoredClaim(parts, saved, cid)) === undefined) continue
-    await writer.change(() => withVersion(parts, saved, version, label), call)
+    const isWithheld = (among: unknown): boolean => Array.isArray(among) && among.includes(cid)
+    if (isWithheld(withheld.versions) || isWithheld(withheld.pins))
+      await parts.privacySwitch.require(`${label} cannot get its private pins`, call)
+    let isAdded = false
+    await writer.change(async () => {
+      const change = await withVersion(parts, saved, version, label)
+      isAdded ||= change !== undefined
+      return change?.pin && isWithheld(withheld.versions)
+        ? { ...change, pin: { ...change.pin, private: true } }
+        : change
+    }, call)
+    if (isAdded && isWithheld(withheld.pins)) await withholdPlain(parts, saved, cid, call)
     const claimed = await heldWith(parts, saved, cid)
     const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, saved, cid)
     if (claimOf(claimed, claimantOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
@@ -102,6 +124,18 @@ export async function restoreSeries(
   if (left.length === 0) return []
   const reason = saved.follow === undefined ? 'has no room for more versions' : 'is not followed at this CID'
   return [`${label} ${reason}, so these stay ordinary pins: ${left.join(', ')}`]
+}
+
+/** Makes the ordinary pin of a CID private again, now that the version keeps the content public. */
+async function withholdPlain(parts: SavedSeriesComponents, saved: Series, cid: CidString, call: AbortOptions) {
+  const [claimed, owner] = [await heldWith(parts, saved, cid), ownerIn(saved.id)]
+  const plain = claimOf(claimed, plainClaimantOf(saved))
+  if (plain === undefined) return
+  const pin = { ...plain, private: true }
+  if (owner === undefined) return await parts.consensus.logPins([encodePin(pin)], call)
+  const claim = { pin: { ...pin, allocations: [] }, bytes: claimed?.bytes }
+  const [refusal] = await parts.ownerLog.claim(owner, [claim], { ...call, isUnlimited: true })
+  if (refusal !== undefined) throw refusal
 }
 
 /** Returns the ordinary pin of a CID if a restore has created it from the claim of a version or a follow. */
@@ -165,8 +199,8 @@ async function claimFor(
  *
  * @throws {BadRequestError}
  */
-function read(json: string): { saved: Series; pinned: readonly unknown[] } {
-  const { version, series, pinned } = (JSON.parse(json) ?? {}) as Record<string, unknown>
+function read(json: string): { saved: Series; pinned: readonly unknown[]; withheld: Record<string, unknown> } {
+  const { version, series, pinned, withheld } = (JSON.parse(json) ?? {}) as Record<string, unknown>
   const refuse = (reason: string, cause?: unknown): Error =>
     new BadRequestError(`cannot read the versions or the follow of the backup: ${reason}`, { cause })
   if (version !== VERSION || !Array.isArray(pinned))
@@ -182,5 +216,5 @@ function read(json: string): { saved: Series; pinned: readonly unknown[] } {
     throw refuse(`it keeps ${keep} versions, and has ${versions.length}`)
   if (follow !== undefined && (ownerIn(id) ?? '') + followIdOf(follow.path) !== id)
     throw refuse(`${follow.path} has another ID`)
-  return { saved, pinned }
+  return { saved, pinned, withheld: { ...(withheld as object) } }
 }

@@ -13,9 +13,11 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { ChangeOptions } from '@quorate/ports'
+import { ownerIn } from '@quorate/rules'
 import type { ClaimScope } from '../../../state/log/ops.ts'
-import type { Series, SeriesWrite } from '../../../state/names/series.ts'
-import { withCopiesOfRoot } from '../../../state/pins/claims.ts'
+import { claimantOf, type Series, type SeriesWrite } from '../../../state/names/series.ts'
+import { ownClaim } from '../../../state/owners/owned-content.ts'
+import { claimOf, withCopiesOfRoot, withoutPrivacy } from '../../../state/pins/claims.ts'
 import { MANAGED_BY } from '../../../state/pins/marks.ts'
 import type { OwnerPins } from '../../feature.ts'
 import type { Server } from '../needs.ts'
@@ -26,7 +28,9 @@ const LONGEST_PAUSE_MS = 50
 /** A change to a series. For an owner's series, it also carries the measured size of `pin`. */
 export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes'>
 
-export interface SeriesWriterComponents extends Pick<Server, 'state' | 'consensus' | 'pins' | 'shards'> {
+export interface SeriesWriterComponents
+  extends Pick<Server, 'state' | 'consensus' | 'pins' | 'shards'>,
+    Partial<Pick<Server, 'privacy'>> {
   readonly owners?: OwnerPins
 }
 
@@ -148,6 +152,26 @@ export class SeriesWriter {
   async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow', owner?: string): Promise<Pin> {
     const pin = await (owner === undefined ? this.#planned(cid, options) : this.#owners().claimFor(owner, cid, options))
     return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
+  }
+
+  /**
+   * Builds the claim of a follow. Whoever controls the followed name chooses the CID, so the claim is private if the
+   * cluster holds that content only privately.
+   */
+  async followedPin(cid: CidString, options: PinOptions, owner: string | undefined, call: AbortOptions): Promise<Pin> {
+    const request = { cid, options }
+    const decided = await this.#parts.privacy?.decide(request, { own: undefined, source: undefined }, call)
+    return await this.pinFor(cid, (decided ?? request).options, 'follow', owner)
+  }
+
+  /** Returns what a change needs to publish the claim of a series, or undefined if that claim is not private. */
+  async publishing(series: Series, cid: CidString): Promise<{ pin: Pin; bytes: number | undefined } | undefined> {
+    const [owner, claimant] = [ownerIn(series.id), claimantOf(series)]
+    const content = owner === undefined ? undefined : await this.state.owners.content(owner, cid)
+    const claim = content ? ownClaim(content, claimant) : claimOf(await this.state.claims(cid), claimant)
+    if (claim?.private !== true) return undefined
+    // An owner's claim without allocations takes over those of the pin.
+    return { pin: { ...withoutPrivacy(claim), ...(content && { allocations: [] }) }, bytes: content?.bytes }
   }
 
   async #planned(cid: CidString, options: PinOptions): Promise<Pin> {
