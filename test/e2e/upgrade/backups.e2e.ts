@@ -50,14 +50,20 @@ describe('the backup of a release', () => {
       execFileSync('tar', ['-xzf', archiveOf(`backup-${version}`), '-C', work.path])
       const manifest = JSON.parse(await readFile(join(work.path, 'manifest.json'), 'utf8')) as BackupManifest
       const target = [join(work.path, 'target'), '--identity-file', join(work.path, 'identity')]
-      const { code, stdout, stderr } = await peers[0]!.ctl('backup', 'restore', ...target, '--include', 'all')
-      assert.equal(code, 0, stdout + stderr)
+      const restore = async (...flags: string[]): Promise<string> => {
+        const { code, stdout, stderr } = await peers[0]!.ctl('backup', 'restore', ...target, '--include', 'all', ...flags)
+        assert.equal(code, 0, stdout + stderr)
+        return stdout
+      }
+      const isPublic = version === '0.16.1'
+      assert.match(await restore(...(isPublic ? ['--public'] : [])), /does not say which pins are public/)
 
       const [{ client, api }, label] = [peers[0]!, labelOf(version)]
       const owner = createClient({ baseUrl: api, token: manifest.token })
       for (const [kind, cid] of Object.entries(manifest.pins)) {
         const holder = kind === 'owned' ? owner : client
-        const { name, metadata, mode, type } = (await holder.allocation(cid)).pin
+        const { name, metadata, mode, type, private: isPrivate = false } = (await holder.allocation(cid)).pin
+        assert.equal(isPrivate, !isPublic, kind)
         assert.deepEqual([name, metadata.release], [kind, version])
         assert.deepEqual([mode === 'direct', type === 'meta-pin'], [kind === 'direct', kind === 'sharded'], kind)
         assert.equal(await read(holder.content.read(cid)), textOf(version, kind))
@@ -74,7 +80,13 @@ describe('the backup of a release', () => {
       const site = `/ipns/${manifest.name}`
       assert.equal(await read(client.content.read(`${site}/index.html`)), textOf(version, 'second site'))
       assert.ok((await Array.fromAsync(client.follows.list())).some((follow) => follow.path === site))
+      const privateVersions = async (): Promise<boolean[]> =>
+        await Array.fromAsync((await client.versions.list(label)).versions, async ({ cid }) =>
+          Boolean((await client.allocation(cid)).pin.private)
+        )
+      assert.deepEqual(await privateVersions(), [!isPublic, !isPublic])
       await client.versions.rollBack(label)
+      assert.deepEqual(await privateVersions(), [!isPublic, false])
       const first = textOf(version, 'first site')
       await until(
         'the site is rolled back',
@@ -88,6 +100,18 @@ describe('the backup of a release', () => {
         const share = (await Array.fromAsync(listShares(client))).find(({ id }) => id === manifest.share)
         assert.equal(await read(client.content.read(share!.cid)), textOf(version, 'kept'))
       }
+      if (version !== '0.26.0') return
+
+      // A second restore with --public publishes what the first has left private, but no pin that was withdrawn since.
+      await client.pin(manifest.pins.direct, { mode: 'direct', private: true })
+      const privateCids = async (): Promise<string[]> =>
+        (await Array.fromAsync(client.allocations())).flatMap((pin) => (pin.private ? pin.cid : []))
+      const before = await privateCids()
+      assert.match(await restore('--public'), /published pins that an earlier restore had made private/)
+      const left = await privateCids()
+      const { root } = await client.files.status()
+      for (const cid of [manifest.pins.direct, manifest.share!, root]) assert.ok(left.includes(cid), cid)
+      assert.ok(left.length < before.length)
     })
   }
 })

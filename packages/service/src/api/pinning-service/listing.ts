@@ -45,7 +45,7 @@ export interface ListQuery {
   readonly meta: Readonly<Record<string, string>>
 }
 
-type ListedPin = Pick<Pin, 'cid' | 'type' | 'name' | 'origins' | 'metadata' | 'allocations' | 'timestampMs'>
+type ListedPin = Pick<Pin, 'cid' | 'type' | 'name' | 'origins' | 'metadata' | 'allocations' | 'timestampMs' | 'private'>
 
 export interface Listed extends RequestState {
   readonly pin: ListedPin
@@ -99,7 +99,7 @@ async function* ownedPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerato
   for await (const page of peer.pins.statusAll({ local: false, filter: undefined }, { signal }))
     for (const info of page) {
       const { cid, name, origins, metadata, allocations, createdMs: timestampMs } = info
-      const pin = { cid, type: 'pin' as const, name, origins, metadata, allocations, timestampMs }
+      const pin = { cid, type: 'pin' as const, name, origins, metadata, allocations, timestampMs, private: info.private }
       yield { pin, status: requestStatusOf(info), details: detailsOf(info) }
     }
 }
