@@ -214,7 +214,7 @@ export interface SavedTree {
   readonly isOuter: boolean
   readonly copies: TreeCopies
   readonly keepMs?: number | undefined
-  readonly isPublic: boolean
+  readonly isPublic?: boolean
 }
 
 export interface RollbackOptions extends AbortOptions {

@@ -51,7 +51,14 @@ describe('the backup of a release', () => {
       const manifest = JSON.parse(await readFile(join(work.path, 'manifest.json'), 'utf8')) as BackupManifest
       const target = [join(work.path, 'target'), '--identity-file', join(work.path, 'identity')]
       const restore = async (...flags: string[]): Promise<string> => {
-        const { code, stdout, stderr } = await peers[0]!.ctl('backup', 'restore', ...target, '--include', 'all', ...flags)
+        const { code, stdout, stderr } = await peers[0]!.ctl(
+          'backup',
+          'restore',
+          ...target,
+          '--include',
+          'all',
+          ...flags
+        )
         assert.equal(code, 0, stdout + stderr)
         return stdout
       }

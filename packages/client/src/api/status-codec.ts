@@ -53,7 +53,7 @@ const globalPinInfo = {
   metadata,
   peerMap: s.map(pinInfoShortCodec),
   /** Present only for a private pin, and not in the status of a single peer. */
-  private: s.optional(s.boolean)
+  private: s.optional(s.orUndefined(s.boolean))
 }
 /** The status of one pin on all peers. `peerMap` has the status of each copy, keyed by peer ID. */
 export interface GlobalPinInfo extends s.Shape<typeof globalPinInfo> {}
@@ -109,7 +109,7 @@ export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
     }
     const lists = `"allocations":${encodeJson(info.allocations)},"origins":${encodeJson(info.origins)}`
     const pin = `"cid":"${info.cid}","name":${writeString(info.name)},${lists},"created":"${formatTime(info.createdMs)}"`
-    return `{${pin},"metadata":${encodeJson(mapToJson(info.metadata, (value) => value))},"peer_map":{${copies}}${info.private ? ',"private":true' : ''}}`
+    return `{${pin},"metadata":${encodeJson(mapToJson(info.metadata, (value) => value))},"peer_map":{${copies}}${info.private === undefined ? '' : `,"private":${info.private}`}}`
   }
 }
 

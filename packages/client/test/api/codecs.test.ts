@@ -214,7 +214,10 @@ describe('the tuned encoders of long lists', () => {
       const key = keys[choice % keys.length]!
       return { [peerA]: copy, [peerB]: { ...copy, [key]: other[key] } }
     })
-    await assertAgreement(globalPinInfoCodec, valuesOf<GlobalPinInfo>({ ...shared, createdMs: timeMs, peerMap }))
+    await assertAgreement(
+      globalPinInfoCodec,
+      valuesOf<GlobalPinInfo>({ ...shared, createdMs: timeMs, peerMap, private: maybe(fc.boolean()) })
+    )
   })
 })
 

@@ -4,13 +4,16 @@ import type { TestContext } from 'node:test'
 import { type AddOptions, defaultAddOptions, type Pin, type Shortfall } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
 import type { Command } from '@quorate/raft'
+import type { PrivacySwitch } from '../../src/cluster/consensus/privacy-switch.ts'
 import { RaftConsensus, type RaftConsensusComponents } from '../../src/cluster/consensus/raft-consensus.ts'
 import { ShardedUploads } from '../../src/content/upload/sharded-uploads.ts'
 import { LocalBackupState } from '../../src/features/backups/local-state.ts'
 import { Expiry } from '../../src/pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../src/pins/requests/local-pins.ts'
+import { PinPrivacy } from '../../src/pins/requests/pin-privacy.ts'
 import { ShardClaims } from '../../src/pins/shards/shard-claims.ts'
 import { LocalTrash } from '../../src/pins/trash/local-trash.ts'
+import { FeatureOffError } from '../../src/state/feature-levels.ts'
 import { ChangeFeed } from '../../src/state/pins/change-feed.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
 import { FakeRaft, FakeRpc, silent, until } from '../cluster/consensus/fakes.ts'
@@ -81,6 +84,13 @@ export async function openServer(t: TestContext) {
     { state, consensus, shards, changes, allocate, mayImport },
     { replication: { replicationFactorMin: 1, replicationFactorMax: 1 }, readTimeoutMs: 60_000 }
   )
+  // The cluster is below the feature level of private pins.
+  const privacySwitch = {
+    tryOn: async () => false,
+    require: (what: string) => Promise.reject(new FeatureOffError(`${what} yet`))
+  } as Partial<PrivacySwitch> as PrivacySwitch
+  const survey = { of: () => Promise.reject(new Error('there are no members')) }
+  const privacy = new PinPrivacy({ state, survey, privacySwitch })
   const content = {
     finder: () => async (asked: readonly Pin[]) => asked.map(() => ({ content: 'present' as const, peers: [] })),
     releaseUnrecorded: async () => undefined,
@@ -106,9 +116,13 @@ export async function openServer(t: TestContext) {
     consensus,
     shards,
     pins,
+    privacy,
     uploads,
     trash: new LocalTrash({ state, consensus, shards, pins, allocate, connector, content }),
-    backups: new LocalBackupState({ consensus, state, pins, shards, allocate, mayImport }, 'cluster'),
+    backups: new LocalBackupState(
+      { consensus, state, pins, shards, allocate, mayImport, privacy, privacySwitch },
+      'cluster'
+    ),
     list,
     pinned: async () => (await list()).map(({ cid }) => cid),
     claimants: async (cid: string) => (await pins.claims(cid)).claims.map(({ holder, id }) => `${holder} ${id}`.trim()),

@@ -99,7 +99,16 @@ async function* ownedPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerato
   for await (const page of peer.pins.statusAll({ local: false, filter: undefined }, { signal }))
     for (const info of page) {
       const { cid, name, origins, metadata, allocations, createdMs: timestampMs } = info
-      const pin = { cid, type: 'pin' as const, name, origins, metadata, allocations, timestampMs, private: info.private }
+      const pin = {
+        cid,
+        type: 'pin' as const,
+        name,
+        origins,
+        metadata,
+        allocations,
+        timestampMs,
+        private: info.private
+      }
       yield { pin, status: requestStatusOf(info), details: detailsOf(info) }
     }
 }

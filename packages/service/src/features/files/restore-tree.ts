@@ -38,7 +38,7 @@ interface RestoreTreeComponents extends Pick<PeerParts, 'connector' | 'copies'> 
  *
  * @throws {Error} if the saved tree is private, and the cluster's tree would publish it
  */
-export function restoresPublicly(present: TreeRecord, { tree, cid, isPublic }: SavedTree): boolean {
+export function restoresPublicly(present: TreeRecord, { tree, cid, isPublic = false }: SavedTree): boolean {
   if (present.isPublic !== true) return isPublic && present.root === EMPTY_FOLDER && present.outerRoot === undefined
   if (isPublic || cid === present.root || cid === present.outerRoot) return true
   const command = `quorate-ctl files public off${tree && ` --owner ${tree}`}`

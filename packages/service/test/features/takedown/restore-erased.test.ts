@@ -36,6 +36,7 @@ it('restores the pins of a request that contain no erased block, and stores no s
       pins: async (cids: string[]) => cids.map(() => undefined),
       restorePins: async (pins: Pin[]) => pins.map((pin) => ({ pin, isNew: true }))
     },
+    pins: { get: async () => undefined },
     members: { list: () => [] },
     manyCopies: { wait: async (pins: Pin[]) => pins.map((pin) => ({ pin, copies: 1, wanted: 1 })) },
     connector,
@@ -45,7 +46,7 @@ it('restores the pins of a request that contain no erased block, and stores no s
   const everywhere = { allocations: [], replicationFactorMin: -1, replicationFactorMax: -1 }
   const lines = blocks.map(({ cid }) => lineOf(encodePin(testPin(1, { ...everywhere, cid: String(cid) }))))
   const request = { lines, blocks: ReadableStream.from(blocks) }
-  const results = await restorePins(parts, request, { allowIncomplete: true }, t.signal)
+  const results = await restorePins(parts, request, { allowIncomplete: true, statesPrivacy: true }, t.signal)
   assert.deepEqual(
     results.map(({ outcome, note }) => [outcome, note.includes('erased')]),
     [

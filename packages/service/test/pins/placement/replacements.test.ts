@@ -155,7 +155,10 @@ describe('a replaced pin of the operators', () => {
     await replace(A, B)
     const folder = join(await temporaryFolder(t), 'import')
     await stagePins(folder, Readable.from([exported]), Date.now())
-    await finishImport({ folder, state, consensus, shards, logger: silent }, t.signal)
+    await finishImport(
+      { folder, state, consensus, shards, privacy: { admit: async (_cid, pin) => pin }, logger: silent },
+      t.signal
+    )
     await release()
     assert.deepEqual(await list(), exported)
   })
