@@ -1,7 +1,7 @@
 /** Backups, exports, the trash, shards, names and mirrors keep private content from a gateway's anonymous callers. */
 
 import assert from 'node:assert/strict'
-import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type AddOptions, createClient, type QuorateClient } from '@quorate/client'
@@ -52,7 +52,8 @@ describe('private content', () => {
     until(`${cid} is ${wanted ? 'served' : 'withheld'}`, async () => (await isServed(peer, cid)) === wanted)
 
   before(async () => {
-    folder = parts.use(await mkdtempDisposable(join(tmpdir(), 'quorate-privacy-'))).path
+    folder = await mkdtemp(join(tmpdir(), 'quorate-privacy-'))
+    parts.defer(() => rm(folder, { recursive: true, force: true }))
     source = await start('source')
     const { client, api } = source
     await client.ownerCreate('ann')
