@@ -428,7 +428,7 @@ describe('sync', () => {
     assert.equal((await peer.sync({ maxDelete: 40 })).deleted, 40)
   })
 
-  it('warns of secrets on a public cluster', async () => {
+  it('warns of secrets in a public tree', async () => {
     const peer = new Destination()
     for (const path of ['.env', '.env.example', 'a/.git/config', 'id_rsa', 'id_rsa.pub', 'tls.key'])
       peer.write(path, 'x')

@@ -39,6 +39,12 @@ export class ContentCalls {
     return await this.#send.object(routes.listing, {}, query, options)
   }
 
+  /** Whether the cluster withholds stored content from strangers. It is also true if its holders do not answer. */
+  async isPrivate(content: string, options: AbortOptions = {}): Promise<boolean> {
+    const query = { path: pathOf(content), limit: 0, withPrivacy: true }
+    return (await this.#send.object(routes.listing, {}, query, options)).isPrivate === true
+  }
+
   /**
    * Yields the bytes of a file, or of the archive or block that `format` selects. The bytes are not verified. A CAR
    * file has its blocks in depth-first order, after the blocks that lead from the path's first CID to its target.

@@ -5,7 +5,7 @@ import type { Denial, ErasureReport, Variants } from './api/denial-codec.ts'
 import { groupDenials } from './api/denial-groups.ts'
 import { parseCid } from './api/identifiers.ts'
 import { routes } from './api/routes.ts'
-import { sharedCid } from './api/share-id.ts'
+import { readLinkId, sharedCid } from './api/share-id.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 import { TransportError } from './transport.ts'
 
@@ -15,7 +15,9 @@ import { TransportError } from './transport.ts'
  * @throws {SyntaxError} if it is invalid
  */
 function targetOf(content: string): { readonly cid: string } | { readonly path: string } {
-  return /[/.:]/.test(content) ? { path: parseContentAddress(content) } : { cid: sharedCid(parseCid(content)) }
+  return /[/.:]/.test(content) || readLinkId(content)
+    ? { path: parseContentAddress(content) }
+    : { cid: sharedCid(parseCid(content)) }
 }
 
 interface HashOptions extends AbortOptions {

@@ -1,20 +1,22 @@
 /**
  * A *share* keeps one version of a file or folder stored, and has a link that ends with it. It is an ordinary pin of
- * the share's ID (`api/share-id.ts`).
+ * a CID that links to the content (`api/share-id.ts`).
  */
 
 import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
 import type { Pin, PinOptions } from './api/pin-codec.ts'
 import * as s from './api/shape.ts'
-import { newShareId, readShareId, shareMarks } from './api/share-id.ts'
+import { linkIdOf, newShareId, readShareId, shareMarks } from './api/share-id.ts'
 import type { QuorateClient } from './client.ts'
 import type { AbortOptions } from './requester.ts'
 import { waitForStatus } from './wait.ts'
 
 const share = {
-  /** The CID of the share's own pin. The link is `/share/<id>` at the gateway, and unpinning the ID ends it. */
+  /** The link is `/share/<id>` at the gateway, and unpinning the ID ends it. */
   id: s.cid,
+  /** The CID of the share's own pin. It contains the content's CID, so it is not meant for recipients. */
+  pin: s.cid,
   /** The CID of the content. */
   cid: s.cid,
   /** Where the content was when it was shared. The path of a folder ends with a slash. */
@@ -30,7 +32,6 @@ export interface ShareOptions
     Partial<Pick<PinOptions, 'expireAtMs' | 'replicationFactorMin' | 'replicationFactorMax'>> {
   /**
    * Hashes the key of the share. A web page that is served without HTTPS needs it, because it has no `crypto.subtle`.
-   * Its shares otherwise have no key, and another owner can turn their links on again.
    */
   readonly sha256?: (bytes: Uint8Array) => Uint8Array
 }
@@ -38,9 +39,11 @@ export interface ShareOptions
 const CLEAN_UP_MS = 10_000
 
 /** Returns the share that a pin stands for, or undefined for any other pin. */
-export function shareOf({ cid: id, metadata, timestampMs }: Pin): Share | undefined {
-  const shared = readShareId(id)
-  return shared && { id, ...shared, path: metadata[shareMarks.path] ?? '', createdAtMs: timestampMs }
+export function shareOf({ cid: pin, metadata, timestampMs }: Pin): Share | undefined {
+  const shared = readShareId(pin)
+  return (
+    shared && { id: linkIdOf(pin), pin, ...shared, path: metadata[shareMarks.path] ?? '', createdAtMs: timestampMs }
+  )
 }
 
 /**
@@ -54,7 +57,11 @@ export async function createShare(
 ): Promise<Share> {
   const key = crypto.getRandomValues(new Uint32Array(4)).join('-')
   const bytes = new TextEncoder().encode(key)
-  const keyHash = sha256?.(bytes) ?? (crypto.subtle && new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)))
+  if (sha256 === undefined && crypto.subtle === undefined)
+    throw new TypeError(
+      'cannot create a share without crypto.subtle. Serve the page with HTTPS, or pass the option sha256'
+    )
+  const keyHash = sha256?.(bytes) ?? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))
   const id = newShareId(cid, options.expireAtMs, keyHash)
   const metadata = { [shareMarks.path]: path, [shareMarks.key]: key }
   const name = `share of ${path.split('/').findLast(Boolean) ?? 'all files'}`
@@ -72,9 +79,11 @@ export async function createShare(
 
 /** Unpins a share. If the caller may purge the trash, the share leaves that too, and so frees its quota at once. */
 export async function deleteShare(client: QuorateClient, id: string, options: AbortOptions = {}): Promise<void> {
-  await client.unpin(id, options).catch((error: unknown) => hasCode(error, 'pin-not-found') || Promise.reject(error))
+  const { cid } = await client
+    .unpin(id, options)
+    .catch((error: unknown) => (hasCode(error, 'pin-not-found') ? { cid: id } : Promise.reject(error)))
   try {
-    for await (const _purged of client.purgePins({ cids: [id], ...options }));
+    for await (const _purged of client.purgePins({ cids: [cid], ...options }));
   } catch (error) {
     if (!hasCode(error, 'forbidden')) throw error
   }

@@ -6,9 +6,12 @@ import {
   cidFromBytes,
   cidToBytes,
   createShare,
+  findShare,
+  linkIdOf,
   listShares,
   newShareId,
   type Pin,
+  type PinSearch,
   type QuorateClient,
   shareOf
 } from '../src/index.ts'
@@ -22,7 +25,7 @@ function clientWith(status: string) {
   const client = {
     pin: async (cid: string, options: object) => pins.add(cid) && { ...options, cid },
     status: async (cid: string) => ({ cid, peerMap: { one: { status, error: 'no room' } } }),
-    unpin: async (cid: string) => pins.delete(cid),
+    unpin: async (cid: string) => pins.delete(cid) && { cid },
     purgePins() {
       throw new ApiError('forbidden', 'only for admins')
     }
@@ -36,10 +39,10 @@ it('gives each share a pin of its own, from which it reads the content back', as
       const { client, pins } = clientWith('pinned')
       const content = { cid: inline(0x55, bytes), path: '/a' }
       await createShare(client, content)
-      const { id, cid, path } = await createShare(client, content)
+      const { id, pin, cid, path } = await createShare(client, content)
       assert.deepEqual([{ cid, path }, pins.size], [content, 2])
-      const block = cidToBytes(id).subarray(4)
-      for (const other of [cid, inline(0x71, block.subarray(0, cut % block.length))])
+      const block = cidToBytes(pin).subarray(4)
+      for (const other of [cid, id, inline(0x71, block.subarray(0, cut % block.length))])
         assert.equal(shareOf({ cid: other, metadata: {} } as Pin), undefined)
     })
   )
@@ -56,4 +59,22 @@ it('does not list an expired share whose pin is still there', async () => {
   const ids = [0, Date.now() + 60_000, Date.now() - 1000].map((atMs) => newShareId('bafkqaaa', atMs))
   const searchPins = async () => ({ pins: ids.map((cid) => ({ cid, metadata: {} }) as Pin), next: undefined })
   assert.deepEqual(await Array.fromAsync(listShares({ searchPins }), ({ id }) => id), ids.slice(0, 2))
+})
+
+it('finds a share by an ID that is the same for any content, among pins with its stamp that have ended', async () => {
+  const pinOf = (byte: number, key = 1) =>
+    newShareId(inline(0x55, Uint8Array.of(byte)), 0, new Uint8Array(32).fill(key))
+  const [id, wanted] = [linkIdOf(pinOf(0)), pinOf(20)]
+  const all = [pinOf(0, 0), ...Array.from({ length: 30 }, (_, at) => pinOf(at)), pinOf(0, 2)]
+  const find = (ended: (cid: string) => boolean) =>
+    findShare(id, {
+      async search({ after, limit }: PinSearch) {
+        const rest = all.filter((cid) => Buffer.compare(cidToBytes(cid), cidToBytes(after!)) > 0)
+        return { pins: rest.slice(0, limit).map((cid) => ({ cid }) as Pin), next: rest[limit] && rest[limit - 1] }
+      },
+      listed: async (cid) => ({ cid, metadata: ended(cid) ? { 'quorate-share-ended': 'true' } : {} }) as Pin
+    })
+  assert.equal(linkIdOf(wanted), id)
+  assert.equal((await find((cid) => cid !== wanted))?.cid, wanted)
+  assert.equal(await find((cid) => linkIdOf(cid) === id), undefined)
 })

@@ -88,7 +88,7 @@ function wantsTables(args: Arguments, io: Io, json: boolean): boolean {
 }
 
 /** Reads `--timeout` in milliseconds. As in `ipfs-cluster-ctl`, a plain number means seconds. */
-function readTimeout(args: Arguments): number {
+export function readTimeout(args: Arguments): number {
   const text = args.text('timeout')
   const ms = /^[-+]?\d*$/.test(text) ? args.integer('timeout') * 1000 : args.parsed('timeout', parseHumanDuration)
   if (ms < 0 || ms > 2e9) throw new CtlError(`option --timeout must be from 0 to 2000000 seconds, not ${text}`)

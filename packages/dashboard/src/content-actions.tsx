@@ -1,6 +1,6 @@
 /** The buttons that download a file or a folder, and that copy a public link to it. */
 
-import { type ContentEntry, readShareId, stepsToPublicLinks } from '@quorate/client'
+import { type ContentEntry, isShareId, stepsToPublicLinks } from '@quorate/client'
 import { client, downloadUrlOf, gatewayLink } from './api.ts'
 import { copyText, showError, showNotice } from './dialog.tsx'
 import { shortName } from './format.ts'
@@ -49,8 +49,8 @@ export function whyNoLinks(): string {
 
 /** @param cid - the CID of content, or the ID of a share */
 export const publicLink = (cid: string, filename: string): string =>
-  gatewayLink(readShareId(cid) ? 'share' : 'ipfs', cid) +
-  (filename === '' ? '' : (readShareId(cid) ? '/' : '?filename=') + encodeURIComponent(filename))
+  gatewayLink(isShareId(cid) ? 'share' : 'ipfs', cid) +
+  (filename === '' ? '' : (isShareId(cid) ? '/' : '?filename=') + encodeURIComponent(filename))
 
 export const copyPublicLink = (cid: string, filename = ''): void =>
   whyNoLinks() === '' ? void copyText(publicLink(cid, filename), 'Link') : showNotice(whyNoLinks(), true)

@@ -1,5 +1,6 @@
 /** The page that browses the content of one pin. */
 
+import { isPrivate } from '@quorate/client'
 import { client } from './api.ts'
 import { CopyLinkButton, DownloadButton } from './content-actions.tsx'
 import { FolderView } from './folder-view.tsx'
@@ -23,7 +24,9 @@ export function PinBrowser() {
           content.entry.error === undefined && (
             <>
               <DownloadButton content={content} isInRow={isInRow} />
-              {pin !== undefined && !isInternal(pin) && <CopyLinkButton content={content} isInRow={isInRow} />}
+              {pin !== undefined && !isInternal(pin) && !isPrivate(pin) && (
+                <CopyLinkButton content={content} isInRow={isInRow} />
+              )}
             </>
           )
         }

@@ -16,7 +16,7 @@ function noteChange(cid: string, pin: Pin | undefined): void {
   changedPins.value = new Map(changedPins.value).set(cid, pin)
 }
 
-export type PinChange = Pick<PinManyItem, 'name' | 'replicationFactorMin' | 'replicationFactorMax'>
+export type PinChange = Pick<PinManyItem, 'name' | 'replicationFactorMin' | 'replicationFactorMax' | 'private'>
 
 /** How often a change is sent if the peer's rate limit refuses it. The client repeats other requests by itself. */
 const ATTEMPTS = 30

@@ -1,6 +1,6 @@
 /** The panel with the details of one pin: its copies, its properties, and the actions on it. */
 
-import { type ContentEntry, type GlobalPinInfo, type Pin, type PinClaim, routes } from '@quorate/client'
+import { type ContentEntry, type GlobalPinInfo, isPrivate, type Pin, type PinClaim, routes } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client, gatewayLink } from './api.ts'
 import { CopyLinkButton, DownloadButton } from './content-actions.tsx'
@@ -10,7 +10,7 @@ import { later } from './later.tsx'
 import { followCopies, refresh } from './live.ts'
 import { Failure } from './parts.tsx'
 import { changePin, removePin } from './pin-changes.ts'
-import { ChangeCopies, ClaimNote, copiesWanted, type Factors, RenamePin } from './pin-dialogs.tsx'
+import { ChangeCopies, ClaimNote, copiesWanted, type Factors, PublishPin, RenamePin } from './pin-dialogs.tsx'
 import { copiesOf, failuresOf, isInternal } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
 import { go, linkTo, route } from './route.ts'
@@ -25,7 +25,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   const [status, setStatus] = useState<GlobalPinInfo | undefined>(undefined)
   const [claims, setClaims] = useState<readonly PinClaim[]>([])
   const [error, setError] = useState('')
-  const [open, setOpen] = useState<'unpin' | 'copies' | 'name' | undefined>(undefined)
+  const [open, setOpen] = useState<'unpin' | 'copies' | 'name' | 'publish' | undefined>(undefined)
   const read = reporting(setError, async (signal) => {
     const [found, copies] = await Promise.all([client.allocation(cid, { signal }), client.status(cid, { signal })])
     setPin(found.pin)
@@ -45,6 +45,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   useEffect(() => (isStored && entry === undefined ? followCopies(describe) : undefined), [isStored, entry])
   const content = entry && pin && { path, name: pin.name, entry }
   const isOwnPin = pin !== undefined && !isInternal(pin)
+  const hasLink = isOwnPin && !isPrivate(pin)
   const atGateway = gatewayLink('ipfs', cid)
 
   const retry = async (): Promise<void> => {
@@ -83,7 +84,9 @@ export function PinDetails({ cid }: { readonly cid: string }) {
         </button>
       </div>
       {pin !== undefined && !isOwnPin && (
-        <p class="banner">This is an internal pin. Whoever knows its CID can read all the files in it.</p>
+        <p class="banner">
+          This is an internal pin. Whoever has a token and knows its CID can read all the files in it.
+        </p>
       )}
       <Failure error={error || contentError} />
       <div class="actions">
@@ -93,11 +96,16 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           </a>
         )}
         {content !== undefined && <DownloadButton content={content} />}
-        {content !== undefined && isOwnPin && <CopyLinkButton content={content} />}
-        {content !== undefined && isOwnPin && atGateway !== undefined && (
+        {content !== undefined && hasLink && <CopyLinkButton content={content} />}
+        {content !== undefined && hasLink && atGateway !== undefined && (
           <a class="button" href={atGateway} target="_blank" rel="noreferrer">
             Open
           </a>
+        )}
+        {isOwnPin && isPrivate(pin) && may(routes.pinMany) && (
+          <button type="button" onClick={() => setOpen('publish')}>
+            Publish
+          </button>
         )}
         {failuresOf(status).length > 0 && may(routes.recover) && (
           <button type="button" onClick={() => void retry().catch(showError)}>
@@ -154,6 +162,11 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           <ClaimNote claims={claims} />
         </RenamePin>
       )}
+      {open === 'publish' && pin !== undefined && (
+        <PublishPin pin={pin} onClose={() => setOpen(undefined)}>
+          <ClaimNote claims={claims} />
+        </PublishPin>
+      )}
       {open === 'unpin' && (
         <Dialog
           title="Unpin this content?"
@@ -179,6 +192,7 @@ function Facts({ pin, claims }: { readonly pin: Pin; readonly claims: readonly P
   const sizes = useSizes([pin])
   const facts: readonly (readonly [string, string])[] = [
     ...(owners.size > 0 ? [['Owners', [...owners].join(', ')] as const] : []),
+    ['Access', isPrivate(pin) ? 'private' : 'public'],
     ['Copies wanted', copiesWanted(pin)],
     ['Mode', pin.mode],
     ...(pin.protected === true ? [['Protected', 'yes'] as const] : []),

@@ -1,4 +1,4 @@
-/** The dialogs that change the name or the replication factor of a pin, and leave its other options unchanged. */
+/** The dialogs that change the name, the privacy or the replication factor of a pin, and leave its other options unchanged. */
 
 import type { Pin, PinClaim } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
@@ -43,6 +43,20 @@ export function RenamePin({ pin, children, onClose }: DialogOfPin) {
     <Dialog title="Rename the pin" action="Rename" onSubmit={rename} onClose={onClose}>
       <Field label="Name" name="name" defaultValue={pin.name} />
       <p class="quiet">The copies, the expiry and the other options stay as they are.</p>
+      {children}
+    </Dialog>
+  )
+}
+
+export function PublishPin({ pin, children, onClose }: DialogOfPin) {
+  const publish = async (_: FormData, signal: AbortSignal): Promise<void> => {
+    await changePin(pin.cid, { private: false }, signal)
+    showNotice('Published')
+  }
+  return (
+    <Dialog title="Publish this content?" action="Publish" isDangerous onSubmit={publish} onClose={onClose}>
+      <p>Unless the whole cluster is private, anybody can then find and download everything in this pin.</p>
+      <p class="failure">Copies that people have saved cannot be taken back.</p>
       {children}
     </Dialog>
   )

@@ -1,7 +1,7 @@
 /** The list of pins. It loads more pins as the user scrolls, and renders only the visible rows. */
 
 import { pause } from '@quorate/base/pause'
-import { type GlobalPinInfo, type Pin, routes } from '@quorate/client'
+import { type GlobalPinInfo, isPrivate, type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './dialog.tsx'
 import { counted, formatAgo, formatCount, shortCid } from './format.ts'
@@ -233,6 +233,7 @@ function PinTable({ selection, rows, isComplete, onScroll, onNearEnd }: TablePro
                 <div class="marked">
                   {checkbox([row], `Select ${row.name || row.cid}`)}
                   <a href={linkTo({ ...here, cid: row.cid })}>{row.name === '' ? <i>No name</i> : row.name}</a>
+                  {isPrivate(row) && <b class="badge">Private</b>}
                   <LiveMark labels={liveNames.get(row.cid)} />
                 </div>
               </td>

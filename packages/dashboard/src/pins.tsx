@@ -7,7 +7,7 @@ import { Dialog, DialogButton, DialogOutlet, showNotice, textOf } from './dialog
 import { FileChooser } from './file-input.tsx'
 import { later } from './later.tsx'
 import { overview } from './live.ts'
-import { Field, Filters } from './parts.tsx'
+import { asSentence, Field, Filters } from './parts.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
@@ -108,11 +108,12 @@ function PinDialog() {
   const pin = async (values: FormData): Promise<void> => {
     const text = (name: string): string => textOf(values, name)
     const copies = Number(text('copies'))
-    const { cid } = await client.pin(text('content'), {
+    const { cid, warning } = await client.pin(text('content'), {
       name: text('name'),
       ...(copies > 0 ? { replicationFactorMin: copies, replicationFactorMax: copies } : {})
     })
-    showNotice('Pinned. The peers fetch the content now.')
+    if (warning) showNotice(asSentence(warning), true)
+    else showNotice('Pinned. The peers fetch the content now.')
     go({ page: 'pins', cid })
   }
   return (

@@ -33,11 +33,11 @@ import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
 import { KnownFiles } from './known-files.ts'
 import { publicView } from './public-view.ts'
-import { readAddress, refuseBelow, uriTarget } from './request.ts'
+import { type Address, readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
-import { ShareAnswer, sendShareFailure, shareRequest } from './share/share-answer.ts'
-import { shareTarget } from './share-links.ts'
-import type { ShareComponents } from './share-state.ts'
+import { ShareAnswer, shareRequest } from './share/share-answer.ts'
+import { isOfShare, sendShareFailure } from './share/share-failure.ts'
+import type { ShareComponents } from './share/share-state.ts'
 
 /**
  * Number of responses that may start in one turn of the event loop. The number is low so that a busy gateway does not
@@ -142,19 +142,13 @@ function register(
   const cors = publicHeaders(section)
   registerRouting(app, context, parts, strangers, section)
 
-  async function answer(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
-    // `Accept` chooses the format of any content, so a cache must not give one format to a caller that wants another.
-    reply.header('vary', 'Origin, Accept')
-    const address = readAddress(request.raw)
+  async function answer(request: FastifyRequest, reply: FastifyReply, address: Address): Promise<FastifyReply> {
     const target = uriTarget(address)
     if (target !== undefined) return reply.redirect(target, 301)
     const share = readBudget.open(reply.raw)
     const outer = parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()]
     const signal = answerSignal(reply.raw, share.controller, outer)
-    const shared = address.parts[0] === 'share' ? await shareTarget(parts, address, signal) : undefined
-    const inShare = shared === undefined ? undefined : shareRequest(request.raw, address, shared)
-    if (shared !== undefined && inShare === undefined)
-      return reply.header('cache-control', 'no-store').redirect(shared, 302)
+    const inShare = isOfShare(address.parts) ? await shareRequest(parts, reply, address, signal) : undefined
     const resolved = inShare ?? resolver.resolve(request, hosts.read(request.headers.host), address, signal)
     const wanted = resolved instanceof Promise ? await resolved : resolved
     if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)
@@ -199,7 +193,7 @@ function register(
       return reply.code(412).send()
     const connector = await heldBlocks(source, locator, wanted.root, signal)
     const blocks = readableBlocks(connector, signal, currentCaches().nodes, share, guard)
-    if (inShare !== undefined) return new ShareAnswer(reply, inShare, blocks, signal).send(parts)
+    if (inShare !== undefined) return new ShareAnswer(reply, inShare, blocks, signal).send()
     const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
     return content.send(() => isStored(held, wanted.root, signal))
   }
@@ -212,12 +206,16 @@ function register(
       // For a request with an `Origin` header, the listener has already set the CORS headers.
       if (cors !== undefined && request.headers.origin === undefined) reply.headers(cors)
       if (request.method === 'OPTIONS') return await reply.code(204).header('Allow', 'GET, HEAD, OPTIONS').send()
+      // `Accept` chooses the format of any content, so a cache must not give one format to a caller that wants another.
+      reply.header('vary', 'Origin, Accept')
+      const address = readAddress(request.raw)
       try {
-        return await answer(request, reply)
+        return await answer(request, reply, address)
       } catch (error) {
         if (!reply.sent) {
-          if (sendShareFailure(reply, error)) return reply
-          throw error
+          if (!isOfShare(address.parts)) throw error
+          report(request, error)
+          return sendShareFailure(reply, address.path, error)
         }
         // The response has already begun. Break the connection, so that the caller notices that it is incomplete.
         report(request, error)

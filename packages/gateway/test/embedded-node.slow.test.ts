@@ -23,7 +23,13 @@ it('sends the right bytes while another reader pauses, nothing private, and noth
     storageMaxBytes: 0,
     logger: silent
   })
-  const pins = { get: async () => undefined, refresh: async () => false, listed: {} as never, claims: {} as never }
+  const pins = {
+    get: async () => undefined,
+    refresh: async () => false,
+    listed: {} as never,
+    scan: {} as never,
+    claims: {} as never
+  }
   const gateway = createGateway(
     {
       pins,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
-import { ApiError } from '@quorate/client/api'
+import { ApiError, cidToBytes } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { blockKey, DenyList, matchesCid } from '@quorate/ipfs/dag'
 import type { ResolvedName } from '@quorate/ports'
@@ -44,7 +44,7 @@ export async function serveFiles(
   /** Blocks for which the members never answer. */
   const unanswered = new Set<string>()
   const errors: string[] = []
-  /** The claims of owners, by CID. Any other pin belongs to the operators. */
+  /** The claims on a CID, unless it is a plain pin of the operators. */
   const owned = new Map<string, { holder: string; id: string; metadata: Record<string, string> }[]>()
   const api = createGateway(
     {
@@ -52,8 +52,14 @@ export async function serveFiles(
         get: async (cid) => (pinned.has(cid) ? { ...examplePin, cid } : undefined),
         listed: async (cid) => (pinned.has(cid) ? { ...examplePin, cid } : undefined),
         claims: async (cid) => {
-          const claims = owned.get(cid) ?? [{ holder: 'operators', id: '' }]
-          return { cid, names: [], claims: claims.map(({ holder, id }) => ({ holder, id, pin: examplePin })) }
+          const claims = owned.get(cid) ?? [{ holder: 'operators', id: '', metadata: {} }]
+          const all = claims.map(({ holder, id, metadata }) => ({ holder, id, pin: { ...examplePin, cid, metadata } }))
+          return { cid, names: [], claims: all }
+        },
+        scan: async ({ after }) => {
+          const order = (a: string, b: string): number => Buffer.compare(cidToBytes(a), cidToBytes(b))
+          const found = [...pinned].filter((cid) => order(cid, after!) > 0).sort(order)
+          return { pins: found.map((cid) => ({ ...examplePin, cid })), next: undefined }
         },
         refresh: async () => {
           for (const cid of committed) pinned.add(cid)

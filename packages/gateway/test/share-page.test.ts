@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import { it, type TestContext } from 'node:test'
-import { newShareId } from '@quorate/client/api'
+import { linkIdOf, newShareId } from '@quorate/client/api'
 import { blockKey, DenyList, parseDenylist } from '@quorate/ipfs/dag'
 import { INERT_HEADERS } from '../src/answer.ts'
 import { type Answer, serveFiles } from './gateway-server.ts'
@@ -10,7 +11,8 @@ const FILES = [
   { path: 'top/a.png', content: 'a picture' },
   { path: 'top/<b>&"\'.svg', content: '<svg xmlns="http://www.w3.org/2000/svg"/>' },
   { path: 'top/sub/deep/page.html', content: '<script></script>' },
-  { path: 'top/site/index.html', content: 'a site' }
+  { path: 'top/site/index.html', content: 'a site' },
+  { path: 'top/site/js/app.mjs', content: 'export {}' }
 ]
 
 async function serve(t: TestContext, ...parameters: Parameters<typeof serveFiles>) {
@@ -18,10 +20,13 @@ async function serve(t: TestContext, ...parameters: Parameters<typeof serveFiles
   t.after(() => served.stop())
   const share = (path: string, shown = '/Private/Trip/'): string => {
     const cid = served.cids.get(path)!.toString()
-    const id = newShareId(cid, Date.UTC(2099, 0, 2, 3, 4))
-    served.pinned.add(id).add(cid)
-    served.owned.set(id, [{ holder: 'owner', id: 'anna', metadata: { 'quorate-share': shown } }])
-    return `/share/${id}`
+    const key = `key ${served.owned.size}`
+    const pin = newShareId(cid, Date.UTC(2099, 0, 2, 3, 4), hash('sha256', key, 'buffer'))
+    served.pinned.add(pin).add(cid)
+    served.owned.set(pin, [
+      { holder: 'owner', id: 'anna', metadata: { 'quorate-share': shown, 'quorate-share-key': key } }
+    ])
+    return `/share/${linkIdOf(pin)}`
   }
   return { ...served, share }
 }
@@ -60,25 +65,52 @@ it('sends every file of a shared folder inert and uncached', async (t) => {
   }
 })
 
-it('redirects web sites, single files, and requests that do not ask for HTML', async (t) => {
-  const { get, share, cids, root } = await serve(t, FILES)
-  const [folder, site, file] = [share('top'), share('top/site'), share('top/a.png')]
-  const toFile = `/ipfs/${cids.get('top/a.png')}`
-  for (const [path, headers, location] of [
-    [`${folder}/`, { accept: '*/*' }, `/ipfs/${root}/`],
-    [`${folder}/a.png`, {}, `/ipfs/${root}/a.png`],
-    [`${folder}?format=tar`, HTML, `/ipfs/${root}?format=tar`],
-    [`${site}/x/y`, HTML, `/ipfs/${cids.get('top/site')}/x/y`],
-    [`${file}?filename=a.png`, HTML, `${toFile}?filename=a.png`],
-    [`${file}/a%20%26.png`, HTML, `${toFile}?filename=a%20%26.png`],
-    [`${file}/a.png?download=true`, {}, `${toFile}?filename=a.png&download=true`]
-  ] as const) {
-    const answer = await get(path, headers)
-    assert.deepEqual(
-      [answer.status, answer.headers.location, answer.headers['cache-control']],
-      [302, location, 'no-store']
-    )
+it('runs a web site and a single file in a sandbox with an opaque origin', async (t) => {
+  const { get, share } = await serve(t, FILES)
+  const [site, file] = [share('top/site'), share('top/sub/deep/page.html', '/Private/page.html')]
+  for (const [path, type, body] of [
+    [`${site}/`, 'text/html', 'a site'],
+    [`${site}/js/app.mjs`, 'text/javascript', 'export {}'],
+    [file, 'text/html', '<script></script>'],
+    [`${file}/other.txt`, 'text/plain', '<script></script>']
+  ]) {
+    const { headers, ...answer } = await get(path!, { origin: 'null' })
+    assert.deepEqual([headers['content-type'], String(answer.body)], [`${type}; charset=utf-8`, body])
+    assert.match(String(headers['content-security-policy']), /^sandbox allow-scripts(?!.*allow-same-origin)/)
+    assert.equal(headers['access-control-allow-origin'], '*')
   }
+  assert.match((await get(file)).headers['content-disposition']!, /filename="page.html"/)
+  assert.equal((await get(`${site}/js/app.mjs`, { 'service-worker': 'script' })).status, 400)
+})
+
+it('names no CID and no other address in any answer', async (t) => {
+  const { get, share, cids, blocks, denied } = await serve(t, FILES)
+  const links = ['top', 'top/site', 'top/a.png'].map((path) => share(path, `/ipfs/${cids.get(path)}`))
+  const formats = ['zip', 'tar', 'car', 'raw', 'dag-json', 'dag-cbor', 'json', 'ipns-record']
+  const paths = ['', '/', '/a.png', '/sub', '/sub/', '/none/x', '/a.png/x', '/a%5C..']
+  const requests = [
+    ...formats.map((format) => [`?format=${format}`, {}] as const),
+    ...[{}, HTML, { range: 'bytes=1-2' }, { accept: 'application/vnd.ipld.car' }].map((asked) => ['', asked] as const)
+  ]
+  const statuses = new Set<number>()
+  async function askAll(): Promise<void> {
+    for (const link of links)
+      for (const path of paths)
+        for (const [query, asked] of requests) {
+          // An archive breaks off at a block that cannot be read.
+          const answer = await get(link + path + query, asked).catch(() => undefined)
+          if (answer === undefined) continue
+          const seen = `${JSON.stringify(answer.headers)}${answer.body}`.replaceAll(link.slice('/share/'.length), '')
+          assert.doesNotMatch(seen, /baf[ky][a-z2-7]{20}|Qm\w{44}|\/ipfs\/|"x-ipfs/, link + path + query)
+          assert.equal(answer.headers['cache-control'], 'no-store')
+          statuses.add(answer.status)
+        }
+  }
+  await askAll()
+  blocks.delete(blockKey(cids.get('top/a.png')!))
+  denied.list = DenyList.of([{ cid: `${cids.get('top/sub')}`, erasedIndex: 0 }])
+  await askAll()
+  for (const status of [200, 206, 302, 404, 406, 410]) assert.ok(statuses.has(status), `${status}`)
 })
 
 it('explains a missing path and an ended share on a page', async (t) => {
@@ -87,7 +119,7 @@ it('explains a missing path and an ended share on a page', async (t) => {
   const missing = await get(`${link}/deep/none`, HTML)
   assert.deepEqual([missing.status, linksOf(missing)], [404, ['./../']])
   assert.equal((await get(`${link}/%2e%2e/a.png`, HTML)).status, 400)
-  pinned.delete(link.slice('/share/'.length))
+  pinned.clear()
   for (const path of ['', '/deep/', '/deep/page.html?preview=true', '/?format=zip']) {
     const { status, headers, body } = await get(link + path, HTML)
     assert.deepEqual([status, headers['content-type']], [410, 'text/html; charset=utf-8'])

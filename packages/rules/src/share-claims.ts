@@ -1,16 +1,13 @@
 /**
- * Decides which claim keeps a share alive. Every recipient knows the share's ID and can pin it, so a pin of the ID is
- * not enough. The claim must be the one with which the share was created (decision 0103).
+ * Decides which claim keeps a share alive. Every recipient knows the share's stamp and can pin a CID with it, so a pin
+ * is not enough. The claim must be the one with which the share was created (decision 0103).
  */
 
 import { hash } from 'node:crypto'
-import { keyHashOfShare, type Pin, type PinClaim, shareMarks } from '@quorate/client/api'
+import { keyHashOfShare, type Pin, type PinClaim, readLinkId, sharedCid, shareMarks } from '@quorate/client/api'
+import type { ClusterPeer } from '@quorate/ports'
 
-/**
- * A key in the metadata of a pin whose share has ended. Servers add it when they report the pin, because storing
- * members and mirrors cannot read the claims of owners. A mirror keeps it in its copy.
- */
-export const SHARE_ENDED = 'quorate-share-ended'
+const SHARE_ENDED = shareMarks.ended
 
 export const isEndedShare = ({ metadata }: Pin): boolean => metadata[SHARE_ENDED] !== undefined
 
@@ -18,6 +15,12 @@ export const isEndedShare = ({ metadata }: Pin): boolean => metadata[SHARE_ENDED
 export function withShareEnded(pin: Pin, hasEnded: boolean): Pin {
   const { [SHARE_ENDED]: _mark, ...metadata } = pin.metadata
   return { ...pin, metadata: hasEnded ? { ...metadata, [SHARE_ENDED]: 'true' } : metadata }
+}
+
+/** Returns the metadata without what makes a pin the claim of a share's creator. */
+export function withoutShareMarks(metadata: Pin['metadata']): Pin['metadata'] {
+  const { [shareMarks.path]: _path, [shareMarks.key]: _key, ...others } = metadata
+  return others
 }
 
 /**
@@ -30,7 +33,7 @@ export async function creatorsPin(
   pinOf: (owner: string) => Promise<{ readonly pin: Pin } | undefined>
 ): Promise<Pin | undefined> {
   for (const { holder, id, pin } of claims) {
-    if ((holder === 'operators' || holder === 'mirror') && !isEndedShare(pin)) return pin
+    if ((holder === 'mirror' || (holder === 'operators' && isOfCreator(pin))) && !isEndedShare(pin)) return pin
     const owned = holder === 'owner' ? await pinOf(id) : undefined
     if (owned !== undefined && isOfCreator(owned.pin)) return owned.pin
   }
@@ -44,3 +47,10 @@ function isOfCreator({ cid, metadata }: Pin): boolean {
   const actual = hash('sha256', metadata[shareMarks.key] ?? '', 'buffer')
   return actual.subarray(0, expected.length).equals(expected)
 }
+
+/** For an admin's request: returns the shared content for the link ID or the pin of a share, and any other CID as it is. */
+export const contentOfShare = async (
+  { denials }: Pick<ClusterPeer, 'denials'>,
+  cid: string,
+  signal: AbortSignal
+): Promise<string> => sharedCid(readLinkId(cid) ? await denials.find(`/share/${cid}`, 'add', { signal }) : cid)

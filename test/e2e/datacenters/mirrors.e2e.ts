@@ -200,23 +200,25 @@ it('a share ends at a mirror and at a storing member, although another owner has
   await joinWan(dc1, dc2)
   for (const name of ['ann', 'bob']) await source.client.ownerCreate(name)
   const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: source.api, owner }))
-  const { id } = await createShare(ann!, { cid: inlineCid(1), path: '/a' })
+  const { id, pin } = await createShare(ann!, { cid: inlineCid(1), path: '/a' })
+  const { metadata } = (await ann!.allocation(pin)).pin
   async function untilAnswer(status: number): Promise<void> {
     const ask = (port: number) => fetch(`http://127.0.0.1:${port}/share/${id}`, { method: 'HEAD', redirect: 'manual' })
     for (const port of ports) await until(`${port} answers ${status}`, async () => (await ask(port)).status === status)
   }
-  await bob!.pin(id)
-  await untilAnswer(302)
+  await bob!.pin(pin)
+  await untilAnswer(200)
   await ann!.unpin(id)
   await untilAnswer(410)
-  await Array.fromAsync(ann!.restorePins({ cids: [id] }))
-  await untilAnswer(302)
+  // Only the creator has the key.
+  await ann!.pin(pin, { metadata })
+  await untilAnswer(200)
   // The mirror learns of this end when it compares the pinsets.
   await mirror.stop()
   await deleteShare(ann!, id)
   await mirror.start([], gatewayAt(ports[1])).ready()
   await untilAnswer(410)
-  assert.ok(await isPinned(mirror, { cid: id }))
+  assert.ok(await isPinned(mirror, { cid: pin }))
 })
 
 it('a user’s pin with the mark of a tree is mirrored, exported and restored as an ordinary pin', async () => {

@@ -103,11 +103,12 @@ describe('the Debian package under systemd', { skip }, () => {
     const at = new Date().toJSON()
     await night('bad')
     assert.match(await type(`quorate-ctl get --at ${at} /data/report && cat report`), /^good$/m)
+    await type('quorate-ctl files public on')
     await until(
       'the journal has the warning',
       async () => {
         await bed.run('touch /srv/data/.env && systemctl start quorate-sync')
-        return /the cluster is public.*: \.env/.test(await type('sudo journalctl -u quorate-sync'))
+        return /the tree is public.*: \.env/.test(await type('sudo journalctl -u quorate-sync'))
       },
       30_000,
       3000

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { cp, readdir, readFile, utimes, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, readFile, readlink, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
-import { createClient, createShare, deleteShare, newShareId, routes } from '@quorate/client'
+import { createClient, createShare, deleteShare, linkIdOf, newShareId, routes } from '@quorate/client'
 import { findChromium, openBrowser } from '../support/browser.ts'
 import { allocationsOf, readContent } from '../support/content.ts'
 import { cleanUp, Daemon, freePort, run, secret, until } from '../support/daemon.ts'
@@ -21,7 +21,11 @@ before(async () => {
   const env = { CLUSTER_SECRET: secret(), CLUSTER_RESTAPI_HTTPLOGFILE: 'http.log' }
   const port = await freePort()
   gateway = `http://127.0.0.1:${port}`
-  const ofClient = { CLUSTER_ROLE: 'client', CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
+  const ofClient = {
+    CLUSTER_ROLE: 'client',
+    CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
+    CLUSTER_GATEWAY_PUBLICURL: gateway
+  }
   ;[server, client] = await Promise.all([
     Daemon.init({ name: 'server', env }),
     Daemon.init({ name: 'client', env: { ...env, ...ofClient } })
@@ -51,7 +55,7 @@ it('limits a token to its names on a client, and refuses limits that cannot hold
 })
 
 const statusOfShare = async (id: string): Promise<number> =>
-  (await fetch(`${gateway}/share/${id}`, { method: 'HEAD', redirect: 'manual' })).status
+  (await fetch(`${gateway}/share/${linkIdOf(id)}`, { method: 'HEAD', redirect: 'manual' })).status
 
 it('ends a share with the pin of its creator, whoever else pins its ID', async () => {
   const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: client.api, owner }))
@@ -59,28 +63,59 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   await ann!.files.write('/a', 'of ann', { create: true })
   const { cid } = await ann!.files.stat('/a')
   const metadata = { 'quorate-share': '/a' }
-  const { id } = await createShare(ann!, { cid, path: '/a' })
+  const { pin: id, id: linkId } = await createShare(ann!, { cid, path: '/a' })
   // This is a share of a client up to release 0.24.0.
   const { cid: plain } = await ann!.pin(newShareId(cid), { metadata })
   for (const one of [id, plain]) {
     await bob!.pin(one)
     await assert.rejects(bob!.pin(one, { metadata }), /somebody else's share/)
     await ann!.pin(one, { name: 'renamed', metadata: (await ann!.allocation(one)).pin.metadata })
-    assert.equal(await statusOfShare(one), 302)
-    await ann!.unpin(one)
+    assert.equal(await statusOfShare(one), 200)
+    await ann!.unpin(linkIdOf(one))
     assert.equal(await statusOfShare(one), 410)
     await Array.fromAsync(ann!.restorePins({ cids: [one] }))
-    assert.equal(await statusOfShare(one), 302)
+    assert.deepEqual([await statusOfShare(one), (await ann!.allocation(one)).pin.metadata], [410, {}])
     await deleteShare(ann!, one)
-    assert.equal(await statusOfShare(one), 410)
   }
   await bob!.pin(id, { metadata })
+  await client.client.pin(id, { metadata })
   assert.equal(await statusOfShare(id), 410)
+  assert.equal((await fetch(`${gateway}/ipfs/${linkId}/2`)).ok, false)
+  await deleteShare(client.client, id)
   for (const one of [id, plain]) await deleteShare(bob!, one)
 
   const { path } = await ann!.content.url(cid)
   assert.ok(path.startsWith('/download/eyJ2IjoyfQ.'), 'the URL is encrypted')
   assert.equal(await (await fetch(server.api + path)).text(), 'of ann')
+})
+
+it('gives another owner a shared folder from the gateway, without any CID', async () => {
+  const [sent, received] = [join(client.folder, 'sent'), join(client.folder, 'received')]
+  const long = 'ü'.repeat(90)
+  await mkdir(join(sent, 'sub', 'empty'), { recursive: true })
+  await writeFile(join(sent, 'sub', long), 'x'.repeat(300_000))
+  await writeFile(join(sent, 'run'), 'text', { mode: 0o700 })
+  await symlink('run', join(sent, 'link'))
+  const as = async (owner: string, ...words: string[]) => (await succeed(client, '--owner', owner, ...words)).stdout
+  await writeFile(join(sent, '.env'), '')
+  assert.doesNotMatch((await succeed(client, '--owner', 'ann', 'sync', '-a', sent, '/sent')).stderr, /secrets/)
+  const { url, cid, share } = JSON.parse(await as('ann', '--enc=json', 'link', '/sent'))
+  assert.equal(url, `${gateway}/share/${share}`)
+  assert.equal(await as('bob', 'cat', `${url}/run`), 'text')
+  assert.doesNotMatch(await as('bob', '--enc=json', 'get', url, '--output', received), /cid/)
+  assert.deepEqual(await readdir(received, { recursive: true }), await readdir(sent, { recursive: true }))
+  assert.equal(await readFile(join(received, 'sub', long), 'utf8'), 'x'.repeat(300_000))
+  assert.deepEqual(
+    [await readlink(join(received, 'link')), (await stat(join(received, 'run'))).mode],
+    ['run', 0o100700]
+  )
+
+  const { stdout: added } = await succeed(client, 'add', '-Q', join(sent, 'run'))
+  assert.equal(await as('ann', 'link', added.trim()), `${gateway}/ipfs/${added}`)
+  assert.match(await as('ann', 'link', cid), /\/share\//)
+  await as('ann', 'pin', 'rm', share)
+  assert.match((await client.ctl('--owner', 'bob', 'get', url)).stderr, /status 410: This is no longer shared/)
+  assert.equal((await fetch(`${gateway}/ipfs/${cid}`)).status, 404)
 })
 
 it('reads, finds and takes down content by the link or the ID of its share', async () => {
@@ -103,10 +138,10 @@ it('reads, finds and takes down content by the link or the ID of its share', asy
   assert.deepEqual(texts, ['shared text', 'shared text'])
   assert.match(listed, /a b\.txt/)
   assert.match(why, new RegExp(`^${file.cid} is needed by:.*share of a b`, 's'))
-  assert.ok(found.includes(folder.id) && found.includes(`Pins that contain ${file.cid}`), found)
+  assert.ok(found.includes(folder.pin) && found.includes(`Pins that contain ${file.cid}`), found)
   assert.match(await ctl('get', link, '--output', `${client.folder}/`), /a b\.txt: 1 file/)
 
-  const served = async (): Promise<number> => (await fetch(`${gateway}/ipfs/${file.cid}`, { method: 'HEAD' })).status
+  const served = (): Promise<number> => statusOfShare(file.pin)
   await client.client.call(routes.denialAdd, { body: { cid: file.id, reason: 'notice' } })
   await until('the file is denied', async () => (await served()) === 410)
   await ctl('deny', 'rm', link)
@@ -114,7 +149,7 @@ it('reads, finds and takes down content by the link or the ID of its share', asy
   await denials.remove(file.id)
   await until('the file is allowed', async () => (await served()) === 200)
   assert.match(await ctl('erase', '--yes', '--reason', 'notice', link), new RegExp(`${file.cid} is denied`))
-  assert.deepEqual([await statusOfShare(file.id), await denials.resolve(link)], [410, file.cid])
+  assert.deepEqual([await served(), await denials.resolve(link)], [410, file.cid])
 })
 
 it('takes one of many parallel uploads at two peers, and logs no secret', async () => {

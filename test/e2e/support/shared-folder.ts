@@ -40,10 +40,12 @@ export async function receiveFolder(
   const ctl = async (...words: string[]) => (await peer.ctl('--token', token, ...words)).stdout.trim()
   const sources = Object.entries(files).map(([path, content]) => ({ path: `Confidential/Holiday/${path}`, content }))
   await Array.fromAsync(owner.files.add('/', [...sources, { path: 'Confidential/salary.txt', content: 'private' }]))
-  const outside = await Promise.all(
-    ['/', '/Confidential', '/Confidential/salary.txt'].map((at) => owner.files.flush(at))
+  const cids = await Promise.all(
+    ['/', '/Confidential', '/Confidential/salary.txt', '/Confidential/Holiday', '/Confidential/Holiday/Beach.png'].map(
+      (at) => owner.files.flush(at)
+    )
   )
-  const secrets = [...outside, 'Confidential', 'salary']
+  const secrets = [...cids, 'Confidential', 'salary']
   const link = await ctl('link', '--keep', '--expire-in', '7d', '/Confidential/Holiday')
 
   const toFile = await ctl('link', '--keep', '/Confidential/Holiday/Beach.png')
@@ -55,7 +57,8 @@ export async function receiveFolder(
   await using desktop = await openPage(browser, link, { width: 1280 }, errors)
   await using phone = await openPage(browser, link, { width: 360, isDark: true }, errors)
   for (const [way, page] of Object.entries({ desktop, phone })) {
-    page.on('request', (request) => visited.add(request.url()))
+    const note = (request: { url(): string }) => visited.add(request.url())
+    page.on('request', note)
     await page.reload()
     await page.getByRole('heading', { name: 'Holiday' }).waitFor()
     await page.getByText(/The link expires on \d+ \w+ 2\d{3}/).waitFor()
@@ -79,8 +82,25 @@ export async function receiveFolder(
     await page.goto(`${link}/${encodeURIComponent(HOSTILE)}`)
     await page.getByText('<script>').waitFor()
     assert.notEqual(await page.title(), 'ran')
+    page.off('request', note)
   }
   assert.deepEqual(errors, [])
+
+  const site = {
+    'index.html': '<link rel="stylesheet" href="a.css"><script type="module" src="js/app.js"></script><h1></h1>',
+    'a.css': 'h1 { color: rgb(1, 2, 3) }',
+    'js/app.js': "import { text } from './text.js'\ndocument.querySelector('h1').append(text)",
+    'js/text.js': "export const text = 'The origin is ' + origin"
+  }
+  await Array.fromAsync(
+    owner.files.add(
+      '/',
+      Object.entries(site).map(([path, content]) => ({ path: `Site/${path}`, content }))
+    )
+  )
+  await desktop.goto(await ctl('link', '/Site'))
+  await desktop.getByRole('heading', { name: 'The origin is null' }).waitFor()
+  assert.equal(await desktop.evaluate("getComputedStyle(document.querySelector('h1')).color"), 'rgb(1, 2, 3)')
 
   const ask = (url: string) => fetch(url, { headers: { accept: 'text/html' }, redirect: 'manual' })
   visited.delete(new URL('/favicon.ico', link).href)

@@ -10,7 +10,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { createClient, listShares, type QuorateClient } from '@quorate/client'
+import { createClient, deleteShare, listShares, type QuorateClient } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
 import { drop, findChromium, openBrowser, openPage, problemsOf } from '../support/browser.ts'
 import { until } from '../support/daemon.ts'
@@ -179,17 +179,18 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         assert.deepEqual(await read('/Documents/Invoice 9.pdf'), contents['Invoice 9.pdf'])
       })
 
-      it('shares the whole tree only after a confirmation, and shows its CID nowhere else', async () => {
+      it('shares the whole tree only after a confirmation, and shows its CID nowhere', async () => {
         await user.act('Files', 'Share all files')
-        await user.choose('The link works', 'While the content is stored')
+        assert.equal(await page.getByText('While the content is stored').count(), 0)
         await user.button('Create link')
         await check('share-all')
         const root = await owner.files.flush()
         assert.ok(!(await page.content()).includes(root))
         await user.tick(/can read every file/)
         await user.submit('Create link', 'Copy link')
-        assert.equal(await clipboard(), `${proxied.gatewayUrl}/ipfs/${root}`)
-        assert.deepEqual(await Array.fromAsync(listShares(owner)), [])
+        const [share] = await Array.fromAsync(listShares(owner))
+        assert.deepEqual([await clipboard(), share!.cid], [`${proxied.gatewayUrl}/share/${share!.id}`, root])
+        await deleteShare(owner, share!.id)
       })
 
       it('keeps shared versions through changes and a collection, and reveals no other file', async () => {
@@ -201,7 +202,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await check('share')
         await user.submit('Create link', 'Copy link')
         const toFolder = await clipboard()
-        assert.equal((await fetch(toFolder)).url, `${proxied.gatewayUrl}/ipfs/${folder}/`)
+        assert.equal((await fetch(toFolder)).url, `${toFolder}/`)
         assert.equal(Math.round(((await usedBytes()) - treeBytes) / 1e5), 43)
         const [share] = await Array.fromAsync(listShares(owner))
         assert.equal(Math.round((share!.expireAtMs! - Date.now()) / 3_600_000), 7 * 24)
@@ -214,10 +215,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await user.submit('Create link', 'Copy link')
         const toPhoto = await clipboard()
         assert.match(toPhoto, /\/share\/\w+\/Beach\.jpg$/)
-        assert.equal(
-          (await fetch(toPhoto, { method: 'HEAD' })).url,
-          `${proxied.gatewayUrl}/ipfs/${photo}?filename=Beach.jpg`
-        )
+        assert.equal((await fetch(toPhoto, { method: 'HEAD', redirect: 'manual' })).status, 200)
 
         await user.button('Delete')
         await see('This cannot be undone')
@@ -480,5 +478,28 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
     await user.page.getByRole('link', { name: 'Browse' }).waitFor()
     assert.equal(await user.page.getByText('Copy link').count(), 0)
     assert.deepEqual(errors, [])
+  })
+
+  it('warns that a pin of a file in the tree is private, and publishes it', async () => {
+    await admin.files.write('/draft', 'a draft', { create: true })
+    const { cid } = await admin.files.stat('/draft')
+    const user = await signIn(proxied.token, 'desktop')
+    await using page = user.page
+    await user.link('Files')
+    await page.getByText(/^Private · /).waitFor()
+    await user.link('Pins')
+    await user.button('Pin a CID')
+    await user.type('CID or path', cid)
+    await user.submit('Pin')
+    await page.getByText(/is pinned privately/).waitFor()
+    await page.getByRole('table').getByText('Private', { exact: true }).waitFor()
+    await page.getByRole('button', { name: 'Download' }).waitFor()
+    assert.equal(await page.getByText('Copy link').count(), 0)
+    const served = async () => (await fetch(`${proxied.gatewayUrl}/ipfs/${cid}`, { method: 'HEAD' })).status
+    assert.equal(await served(), 404)
+    await user.button('Publish')
+    await user.submit('Publish')
+    await page.getByText('Copy link').waitFor()
+    await until('the pin is served', async () => (await served()) === 200)
   })
 })

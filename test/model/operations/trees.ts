@@ -423,7 +423,7 @@ export const treeOperations: Operations = {
       const copies = { replicationFactorMin: min, replicationFactorMax: max }
       const send = () => createShare(world.cluster.client(at), { cid, path: '/' }, copies)
       const share = await world.request(false, send)
-      const entry = world.entryOfTree(share!.id, blocks, new Map())
+      const entry = world.entryOfTree(share!.pin, blocks, new Map())
       entry.claim('operator', { ...ONE_COPY, copies: min, privacy: 'private' })
       entry.store(ALL)
       return true

@@ -71,7 +71,9 @@ const contentListing = {
    * A lower bound on the number of entries at all levels of a directory. It is present only for the limit 0, and only
    * if a few blocks show that there are more than 100,000.
    */
-  leastEntries: s.optional(s.integer)
+  leastEntries: s.optional(s.integer),
+  /** Whether strangers cannot get the entry, or that is unknown. It is present only if the request asks for it. */
+  isPrivate: s.named('private', s.optional(s.boolean))
 }
 export interface ContentListing extends s.Shape<typeof contentListing> {}
 export const contentListingCodec: Codec<ContentListing> = s.object('listing', contentListing)

@@ -5,7 +5,7 @@
  */
 
 import { type ContentPath, formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
-import { readShareId, sharedCid } from './share-id.ts'
+import { isShareId, readLinkId, sharedCid } from './share-id.ts'
 import { orUndefined } from './thrown.ts'
 
 const MAX_URL_LENGTH = 16_384
@@ -28,15 +28,16 @@ const isMeantAsCid = (text: string): boolean => isValid(parseCid, text) || /^(?:
  * DNSLink site, or begin with `ipfs://` or `ipns://`. A URL is percent-decoded, and its query and fragment are removed.
  * A plain path is taken literally.
  *
- * The link or the ID of a share gives the path of the shared content. If something follows the ID, the result is
- * `/share/<ID>/…` instead, because only the content tells whether that is a path or a file's name. See `readSharePath`.
+ * The link or the ID of a share gives `/share/<ID>/…`, which only the cluster can resolve. See `readSharePath`. An ID
+ * that contains the content's CID, with nothing after it, gives the path of that content.
  *
  * @throws {SyntaxError} if the text is invalid
  */
 export function parseContentAddress(text: string): string {
   const { isShare, path } = readAddress(text)
   const { namespace, root, segments } = path
-  if (namespace !== 'ipns' && segments.length === 0) return formatContentPath({ ...path, root: sharedCid(root) })
+  if (namespace !== 'ipns' && segments.length === 0 && !(isShare && readLinkId(root)))
+    return formatContentPath({ ...path, root: sharedCid(root) })
   return isShare ? ['/share', root, ...segments].join('/') : formatContentPath(path)
 }
 
@@ -44,7 +45,7 @@ function readAddress(text: string): { readonly isShare: boolean; readonly path: 
   const plain = plainPathOf(text)
   const isShare = plain.startsWith('/share/')
   const path = parseContentPath(isShare ? plain.replace('share', 'ipfs') : plain)
-  if (isShare && readShareId(path.root) === undefined) throw new SyntaxError(`${path.root} is not the ID of a share`)
+  if (isShare && !isShareId(path.root)) throw new SyntaxError(`${path.root} is not the ID of a share`)
   return { isShare, path }
 }
 
@@ -52,7 +53,7 @@ function plainPathOf(text: string): string {
   const url = text.trim().replace(/^<(.*)>$/s, '$1')
   const [, scheme = 'https', host, escaped = ''] = (url.length <= MAX_URL_LENGTH && URL_PARTS.exec(url)) || []
   if (host === undefined)
-    return text.startsWith('/') ? text : `/${readShareId(text.split('/')[0]!) ? 'share' : 'ipfs'}/${text}`
+    return text.startsWith('/') ? text : `/${isShareId(text.split('/')[0]!) ? 'share' : 'ipfs'}/${text}`
   const fail = (reason: string): never => {
     throw new SyntaxError(`invalid URL ${JSON.stringify(url.slice(0, 200))}: ${reason}`)
   }
@@ -70,17 +71,16 @@ function plainPathOf(text: string): string {
   return SHARE_IN_PATH.exec(path)?.[0] ?? (startOfSite(host) ?? fail('it has neither a CID nor a domain name')) + path
 }
 
-/** The shared content, and what follows the ID in the link of a share. */
+/** The ID in the link of a share, and what follows it. */
 export interface SharePath {
-  readonly cid: string
+  readonly id: string
   readonly segments: readonly string[]
 }
 
 /** Splits a result of `parseContentAddress` that begins with `/share/`. Returns undefined for any other path. */
 export function readSharePath(path: string): SharePath | undefined {
   const [, namespace, id = '', ...segments] = path.split('/')
-  const share = namespace === 'share' ? readShareId(id) : undefined
-  return share && { cid: share.cid, segments }
+  return namespace === 'share' && isShareId(id) ? { id, segments } : undefined
 }
 
 /** Returns the ID if the text is the link or the ID of a share, or a path below one. */

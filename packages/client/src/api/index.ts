@@ -106,6 +106,7 @@ export {
 export { type Routes, routes } from './routes.ts'
 export * from './saved-denials.ts'
 export * from './share-id.ts'
+export * from './share-lookup.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
 export * from './sync-codec.ts'

@@ -23,6 +23,8 @@ export const syncRequestHeader = 'X-Quorate-Sync-Request'
 const syncStatus = {
   /** False if the peer's network is private. */
   isPublic: s.named('public', s.boolean),
+  /** Whether the caller's tree is private. Absent in the answer about a request, and for a token without a tree. */
+  isTreePrivate: s.named('tree_private', s.optional(s.boolean)),
   /** Whether the peer is at work on the request, and is not waiting for more of its body. */
   isWorking: s.named('working', s.boolean)
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import * as fc from 'fast-check'
 import { parseContentAddress, readSharePath, shareIdIn } from '../../src/api/content-url.ts'
-import { newShareId, readShareId } from '../../src/api/share-id.ts'
+import { linkIdOf, newShareId, readShareId } from '../../src/api/share-id.ts'
 
 const V0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 const V1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -73,14 +73,22 @@ it('finds the content of a share, and keeps what follows its ID', () => {
   assert.throws(() => parseContentAddress(`/share/${V1}/a`), /not the ID of a share/)
 })
 
-it('reads the content and the names back from any link of a share', async () => {
+it('leaves a link ID to the cluster, because it lacks the content', () => {
+  const id = linkIdOf(newShareId(V1, 0, new Uint8Array(32)))
+  for (const address of [id, `/share/${id}/`, `https://a.example/prefix/share/${id.toUpperCase()}?filename=b`])
+    assert.deepEqual([parseContentAddress(address), shareIdIn(address)], [`/share/${id}`, id])
+  assert.equal(parseContentAddress(`https://a.example/share/${id}/a%20b`), `/share/${id}/a b`)
+  assert.equal(readShareId(id), undefined)
+})
+
+it('reads the ID and the names back from any link of a share', async () => {
   const name = fc.string({ unit: 'grapheme', minLength: 1 }).filter((text) => !/\/|^\.\.?$/.test(text))
   const start = fc.constantFrom('https://a.example', 'http://127.0.0.1:8080/prefix', 'a.example')
   const parts = [fc.constantFrom(V0, V1), fc.nat(), start, fc.array(name, { minLength: 1, maxLength: 3 })] as const
   const property = fc.property(...parts, fc.webQueryParameters(), (cid, seconds, base, segments, query) => {
     const id = newShareId(cid, seconds * 1000)
     const link = `${base}/share/${id}/${segments.map(encodeURIComponent).join('/')}?${query}`
-    assert.deepEqual([shareIdIn(link), readSharePath(parseContentAddress(link))], [id, { cid, segments }])
+    assert.deepEqual([shareIdIn(link), readSharePath(parseContentAddress(link))], [id, { id, segments }])
     assert.deepEqual(readShareId(id), { cid, ...(seconds > 0 && { expireAtMs: seconds * 1000 }) })
   })
   await fc.assert(property, { seed: 1 })

@@ -224,7 +224,7 @@ export const command: Command = {
     )
     // Scripts written for `ipfs-cluster-ctl` expect no such warning, so only a terminal gets it.
     if (context.io.stderrIsTty) await skipped.warn(context)
-    if (options.onlyHash !== true) await warnOfSecrets(context, secrets)
+    if (options.onlyHash !== true && options.private !== true) await warnOfSecrets(context, secrets)
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {

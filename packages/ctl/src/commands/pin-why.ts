@@ -5,6 +5,7 @@
 
 import { type PinClaim, type PinClaims, pinClaimsCodec, shareIdIn } from '@quorate/client'
 import type { Command } from '../command.ts'
+import { pinOfShare } from '../content/own-share.ts'
 import type { Context } from '../context.ts'
 import { layoutSecond, printable } from '../layout.ts'
 import { contentOf, layoutVersion, noVersions, targetOperand, treePathOf, versionsAt } from './takedown-targets.ts'
@@ -98,11 +99,14 @@ export const command: Command = {
   run: async (args, context) => {
     const path = treePathOf(args.operands[0])
     if (path !== undefined) return await explainPath(context, path)
-    const cid = await context.client.denials.resolve(contentOf(args.operands[0]), { signal: context.signal })
+    const id = shareIdIn(args.operands[0]!)
+    const share = id === undefined ? undefined : await pinOfShare(id, context)
+    // With the share's pin in place of its ID, a caller who is no admin can name the content too.
+    const target = share === undefined ? args.operands[0] : contentOf(args.operands[0]).replace(id!, share)
+    const cid = await context.client.denials.resolve(contentOf(target), { signal: context.signal })
     const own = await context.client.claims(cid, { signal: context.signal })
     const replaced = context.json ? [] : await replacedBy(context, own)
     // The claims on a share keep its content too, and tell who has shared it.
-    const share = shareIdIn(args.operands[0]!)
     const ofShare = share === undefined ? [] : (await context.client.claims(share, { signal: context.signal })).claims
     const claims = { ...own, claims: [...ofShare, ...own.claims] }
     const more = replaced.map((old) => `It has replaced ${old.cid}, whose content is still kept.`)

@@ -1,7 +1,14 @@
 /** Finds the CIDs that the operand of `deny`, `erase`, `pin why` or `pin search --contains` stands for. */
 
 import { posix } from 'node:path'
-import { type FileVersion, parseCid, parseContentAddress, parseTreePath, treeLabelOf } from '@quorate/client'
+import {
+  type FileVersion,
+  parseCid,
+  parseContentAddress,
+  parseTreePath,
+  readLinkId,
+  treeLabelOf
+} from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
 import { IN_TREE } from '../content/address.ts'
 import { type Context, createContext } from '../context.ts'
@@ -16,7 +23,9 @@ export const targetOperand = { usage: '<CID|path|URL>', min: 1, max: 1 } as cons
  * @returns a CID, or a path that begins with a slash
  */
 export const contentOf = (text = ''): string =>
-  /[/.:]/.test(text) ? parseOption('path', text, parseContentAddress) : parseOption('CID', text, parseCid)
+  /[/.:]/.test(text) || readLinkId(text)
+    ? parseOption('path', text, parseContentAddress)
+    : parseOption('CID', text, parseCid)
 
 /** Returns the clean path if the operand is a path in a tree. */
 export function treePathOf(text = ''): string | undefined {

@@ -10,6 +10,7 @@ import {
   parseContentAddress,
   parseTreePath,
   readSharePath,
+  sharedCid,
   TransportError
 } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
@@ -18,6 +19,7 @@ import { BrokenPipeError, CtlError, errorMessage, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { parseMoment } from '../moments.ts'
 import { withAdvice } from '../report-failure.ts'
+import { pinOfShare } from './own-share.ts'
 
 export const contentOperand = { usage: '<CID, path, URL or label>', min: 1, max: 1 } as const
 
@@ -35,7 +37,13 @@ export async function readAddress(text: string, context: Context): Promise<strin
   const path = await parseAddress(text, context)
   const share = readSharePath(path)
   if (share === undefined) return path
-  const root = `/ipfs/${share.cid}`
+  const pin = await pinOfShare(share.id, context)
+  if (pin === undefined)
+    throw new CtlError(
+      `the share ${share.id} has ended, or is not yours. "get" and "cat" read anybody's share by its whole URL`,
+      { exitCode: exitCodes.refused }
+    )
+  const root = `/ipfs/${sharedCid(pin)}`
   // After the ID of a file, the link has only a name for the download.
   const { entry } = await list(root, { limit: 0 }, context)
   return entry.type === 'directory' || entry.type === 'other' ? [root, ...share.segments].join('/') : root

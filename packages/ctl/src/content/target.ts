@@ -40,7 +40,7 @@ import {
 } from './files.ts'
 import { Missing } from './missing.ts'
 import { mountPointTest, overwrite, Staging } from './mounts.ts'
-import { BadContentError, type UnixfsNode } from './unixfs.ts'
+import { BadContentError, type EntryNode } from './unixfs.ts'
 
 const WORK_NAME = '.quorate-partial'
 const CONTENT_NAME = 'content'
@@ -102,7 +102,7 @@ export class Target {
    *
    * @param path - an absolute path
    */
-  constructor(path: string, root: UnixfsNode, mayReplace: boolean) {
+  constructor(path: string, root: EntryNode, mayReplace: boolean) {
     this.#path = bytesOfName(path)
     this.#mayReplace = mayReplace
     this.check(root, undefined, undefined)
@@ -128,7 +128,7 @@ export class Target {
    * @param name - undefined for the root
    * @returns the path of the entry in the target, if both are folders
    */
-  check(node: UnixfsNode, folder: Buffer | undefined, name: string | undefined): Buffer | undefined {
+  check(node: EntryNode, folder: Buffer | undefined, name: string | undefined): Buffer | undefined {
     const path = name === undefined ? this.#path : folder && inside(folder, name)
     const stat = path && statOf(path)
     if (path === undefined || stat === undefined) return undefined

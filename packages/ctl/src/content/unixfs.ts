@@ -13,6 +13,8 @@ export class BadContentError extends Error {
 }
 
 export type UnixfsNode = ReturnType<typeof checked>
+/** What is known of a file, folder or symbolic link when it begins. */
+export type EntryNode = Pick<UnixfsNode, 'type' | 'data' | 'size' | 'hasParts' | 'mode' | 'mtimeSeconds'>
 
 /** @throws {BadContentError} if the block is not valid UnixFS */
 export function decodeNode(cid: CID, bytes: Uint8Array): UnixfsNode {
@@ -37,6 +39,8 @@ function checked(block: UnixFsBlock) {
     data,
     /** Undefined if the block has no links. */
     links: links.linkCount > 0 ? links : undefined,
+    /** For a file, whether it has more bytes than `data`. */
+    hasParts: links.linkCount > 0,
     /** For a file, the number of bytes below each link. */
     partSizes: blockSizes,
     /** For a file, the number of bytes in this block and below it. */

@@ -31,7 +31,7 @@ import {
 } from './files.ts'
 import { Journal } from './journal.ts'
 import type { Target } from './target.ts'
-import { BadContentError, type UnixfsNode } from './unixfs.ts'
+import { BadContentError, type EntryNode, type UnixfsNode } from './unixfs.ts'
 import type { Visitor } from './walk.ts'
 
 /** Before a file of at least this size is downloaded, the free space of the disk is checked. */
@@ -110,7 +110,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
     this.#journal.record(block, node.type === 'file' ? node.data : undefined)
   }
 
-  enter(node: UnixfsNode, name: string | undefined): void {
+  enter(node: EntryNode, name: string | undefined): void {
     if (this.#skipped > 0) return void this.#skipped++
     const { type } = node
     const parent = this.#entries.at(-1)
@@ -125,7 +125,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
       if (isReused) this.#take(oldPath!, path)
       else if (earlier !== undefined) unlock(earlier, old!)
       else if (old !== undefined) remove(oldPath!, old)
-      const deferred = type === 'file' && !node.links && this.#writer?.takes(node.data) ? node.data : undefined
+      const deferred = type === 'file' && !node.hasParts && this.#writer?.takes(node.data) ? node.data : undefined
       this.#oldBytes = isReused ? Number(old.size) : 0
       if (type === 'symlink') this.#link(node.data, path, name)
       else if (type === 'folder') mkdirSync(path)

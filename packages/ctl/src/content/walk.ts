@@ -8,7 +8,7 @@ import { setImmediate } from 'node:timers/promises'
 import { inlineBytes, unpackCid } from '@quorate/backup/blocks'
 import type { CID } from 'multiformats/cid'
 import type { Download } from './download.ts'
-import { BadContentError, decodeNode, type UnixfsNode } from './unixfs.ts'
+import { BadContentError, decodeNode, type EntryNode, type UnixfsNode } from './unixfs.ts'
 
 /** Limits on the blocks between the root and the current block. Real content stays far below them. */
 const MAX_DEPTH = 4096
@@ -23,7 +23,7 @@ const BLOCKS_PER_TURN = 64
 
 export interface Visitor {
   /** Begins a file, folder or symbolic link in the current folder. The name is undefined for the root. */
-  enter(node: UnixfsNode, name: string | undefined): void
+  enter(node: EntryNode, name: string | undefined): void
   /** Receives the next bytes of the current file. They are valid only until the next block is read. */
   write(bytes: Uint8Array): void | Promise<void>
   /** Ends the entry that was begun last. */

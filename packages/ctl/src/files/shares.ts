@@ -1,4 +1,4 @@
-/** `files shares`: lists the versions that `link --keep` and the web page keep for links. */
+/** `files shares`: lists the versions that `link` and the web page keep for links. */
 
 import { formatTime, listShares, type Share, shareCodec } from '@quorate/client'
 import { printable } from '../layout.ts'
@@ -26,6 +26,6 @@ export const sharesCommand: FilesCommand = {
   run: async (_args, context) => {
     const { client, io, signal } = context
     const count = await printShares(context, listShares(client, { signal }))
-    if (count === 0 && io.stderrIsTty) await io.writeErr('no shares. "link --keep" creates one\n')
+    if (count === 0 && io.stderrIsTty) await io.writeErr('no shares. "link" creates one\n')
   }
 }

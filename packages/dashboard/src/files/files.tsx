@@ -118,6 +118,7 @@ function TreeCopies({ status }: { readonly status: TreeStatus }) {
   return (
     <section class="actions" aria-label="Tree">
       <p class="quiet">
+        {status.isPublic ? 'Public' : 'Private'} ·{' '}
         {status.bytes !== undefined && `${formatBytes(status.bytes)} stored · `}Copies wanted: {copiesWanted(status)}
       </p>
       {may(routes.filesCopies) && <DialogButton opens={change}>Change copies</DialogButton>}

@@ -16,7 +16,7 @@ import { useLoaded, useRead } from '../use-read.ts'
 import { type Item, linkToVersion, nameOf } from './tree.ts'
 
 const DAY_MS = 86_400_000
-/** How long a share lasts, in days. With 0, there is no share, and the link has the CID of the content. */
+/** How long a share lasts, in days. With 0, which needs a public tree, the link has the CID of the content instead. */
 const periods = {
   'Until I stop sharing': Infinity,
   'For 1 day': 1,
@@ -24,33 +24,40 @@ const periods = {
   'For 30 days': 30,
   'While the content is stored': 0
 }
-const NO_RECALL =
-  'Copies that people have saved cannot be taken back. Somebody who had the link may also still be able to read the content after sharing ends, for as long as it is stored here.'
+const NO_RECALL = 'Copies that people have saved cannot be taken back.'
+const NEEDS_SHARE = 'These files are private, so a link needs a share. Your token may not create one.'
 const ASK_AGAIN_MS = 30_000
 const PAGE_ROWS = 100
 
-const fileNameIn = (path: string): string => (path.endsWith('/') ? '' : nameOf(path))
+/** A file may be named after its CID, which a recipient must not learn. */
+const fileNameIn = ({ path, cid }: Pick<Share, 'path' | 'cid'>): string =>
+  path.endsWith('/') || nameOf(path) === cid ? '' : nameOf(path)
 
 export function ShareDialog({ item: { treePath, name, entry } }: { readonly item: Item }) {
   const [days, setDays] = useState(may(routes.pinIpfs) ? Infinity : 0)
   const [link, setLink] = useState('')
   const [owner, setOwner] = useState<Owner | undefined>(undefined)
   useRead(async (signal) => isOperator() || setOwner(await client.ownOwner({ signal })), [])
+  const [tree] = useLoaded((signal) => client.files.status({ signal }), [])
+  const isPublic = tree?.isPublic === true
   const isFolder = entry.type === 'directory'
   const path = treePath + (isFolder ? '/' : '')
   const title = treePath === '' ? 'Share all your files?' : `Share ${shortName(name)}`
   const create = async (_: FormData, signal: AbortSignal): Promise<string> => {
     const expireAtMs = days === Infinity ? undefined : Date.now() + days * DAY_MS
     // The share gets the same number of copies as the tree.
-    const options = { ...(await client.files.status({ signal })), expireAtMs, sha256, signal }
+    const { replicationFactorMin, replicationFactorMax, isPublic } = await client.files.status({ signal })
+    if (days === 0 && !isPublic) throw new Error(NEEDS_SHARE)
+    const options = { replicationFactorMin, replicationFactorMax, expireAtMs, sha256, signal }
     const share = days > 0 ? await createShare(client, { cid: entry.cid, path }, options) : undefined
-    setLink(publicLink(share?.id ?? entry.cid, fileNameIn(path)))
+    setLink(publicLink(share?.id ?? entry.cid, fileNameIn({ path, cid: entry.cid })))
     return 'stay'
   }
-  if (whyNoLinks() !== '')
+  const obstacle = whyNoLinks() || (tree !== undefined && !isPublic && !may(routes.pinIpfs) ? NEEDS_SHARE : '')
+  if (obstacle !== '')
     return (
       <Dialog title={title}>
-        <Failure error={whyNoLinks()} />
+        <Failure error={obstacle} />
       </Dialog>
     )
   if (link !== '')
@@ -83,11 +90,13 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
         <label>
           The link works
           <select onChange={({ currentTarget }) => setDays(Number(currentTarget.value))}>
-            {Object.entries(periods).map(([label, value]) => (
-              <option key={label} value={value}>
-                {label}
-              </option>
-            ))}
+            {Object.entries(periods)
+              .filter(([, value]) => value > 0 || isPublic)
+              .map(([label, value]) => (
+                <option key={label} value={value}>
+                  {label}
+                </option>
+              ))}
           </select>
         </label>
       )}
@@ -102,14 +111,17 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
           changed or deleted.
         </p>
       )}
-      <p>{NO_RECALL}</p>
+      <p>
+        {NO_RECALL}
+        {isPublic && ' These files are public, so anybody who knows their CIDs can also read them without the link.'}
+      </p>
     </Dialog>
   )
 }
 
-function StopDialog({ id, path }: Share) {
+function StopDialog({ pin, path }: Share) {
   const stop = (_: FormData, signal: AbortSignal): Promise<void> =>
-    deleteShare(client, id, { signal }).then(() => showNotice('The link is turned off.'))
+    deleteShare(client, pin, { signal }).then(() => showNotice('The link is turned off.'))
   const title = `Stop sharing ${shortName(nameOf(path))}?`
   return (
     <Dialog title={title} action="Stop sharing" isDangerous onSubmit={stop}>
@@ -128,7 +140,7 @@ export function Shares() {
   const read = (signal: AbortSignal) => Array.fromAsync(listShares(client, { signal }))
   const [shares, error] = useLoaded(read, [changes.value], ASK_AGAIN_MS)
   const shown = (shares ?? []).toSorted((a, b) => b.createdAtMs - a.createdAtMs).slice(0, limit)
-  const sizes = useSizes(shown.map(({ id }) => ({ cid: id, mode: 'recursive' })))
+  const sizes = useSizes(shown.map(({ pin }) => ({ cid: pin, mode: 'recursive' })))
   return (
     <>
       <h1>Shared</h1>
@@ -146,14 +158,14 @@ export function Shares() {
                 <div>
                   <a href={linkToVersion(share)}>{name}</a>
                   <p class="quiet">
-                    Version of {formatDate(createdAtMs)} · <Size sized={sizes.get(id)} />
+                    Version of {formatDate(createdAtMs)} · <Size sized={sizes.get(share.pin)} />
                     {expireAtMs !== undefined && ` · Works until ${formatDate(expireAtMs)}`}
                   </p>
                 </div>
                 <button
                   type="button"
                   aria-label={`Copy link to ${name}`}
-                  onClick={() => copyPublicLink(id, fileNameIn(path))}
+                  onClick={() => copyPublicLink(id, fileNameIn(share))}
                 >
                   Copy link
                 </button>

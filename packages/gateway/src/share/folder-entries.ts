@@ -1,10 +1,10 @@
 /** Reads one page of the entries of a shared folder, sorted by name. Called by `share-answer.ts`. */
 
-import { ApiError, BadRequestError } from '@quorate/client/api'
 import { type BlockSource, entriesOf, packCid, unlimited, unpackCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { type DescribedEntry, EntryDescriber } from '../entry-describer.ts'
 import { quoted } from '../errors.ts'
+import { ShareError } from './share-failure.ts'
 
 const PAGE_ENTRIES = 200
 /** A larger folder is sorted in sections of this many entries, to limit the memory and the work for one page. */
@@ -28,7 +28,7 @@ export interface FolderEntries {
 /**
  * @param pageText - the number of the page, as the request gives it
  * @param isDenied - whether the deny list refuses the path of an entry
- * @throws {ApiError} if the folder has no such page
+ * @throws {ShareError} if the folder has no such page
  */
 export async function readFolderPage(
   folder: CID,
@@ -37,7 +37,8 @@ export async function readFolderPage(
   blocks: BlockSource,
   signal: AbortSignal
 ): Promise<FolderEntries> {
-  if (!/^[1-9]\d{0,5}$/.test(pageText)) throw new BadRequestError(`page ${quoted(pageText)} is not a page number`)
+  if (!/^[1-9]\d{0,5}$/.test(pageText))
+    throw new ShareError('bad-request', `page ${quoted(pageText)} is not a page number`)
   const { allowance = unlimited } = blocks
   const page = Number(pageText)
   const offset = ((page - 1) * PAGE_ENTRIES) % SORTED_ENTRIES
@@ -54,7 +55,7 @@ export async function readFolderPage(
     allowance.hold(ENTRY_BYTES + 2 * kept.length + packed.length)
     section.push({ name: kept, packed, size, isCut })
   }
-  if (page > 1 && offset >= section.length) throw new ApiError('content-not-found', `the folder has no page ${page}`)
+  if (page > 1 && offset >= section.length) throw new ShareError('content-not-found', `the folder has no page ${page}`)
   await allowance.turn(SORTING_WORK * section.length)
   collator ??= new Intl.Collator('en', { numeric: true })
   const { compare } = collator

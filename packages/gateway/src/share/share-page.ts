@@ -24,6 +24,8 @@ export interface FolderPage extends FolderEntries {
   /** The path from the shared folder to the folder that the page shows. */
   readonly names: readonly string[]
   readonly expireAtMs: number | undefined
+  /** Programs such as rclone skip links that have a query, so they get plain links to files. */
+  readonly isForBrowser: boolean
 }
 
 export function folderPage(folder: FolderPage): string {
@@ -44,11 +46,18 @@ export function folderPage(folder: FolderPage): string {
 ${entries.length === 0 ? '' : saveAll}</header>
 ${section('Folders', 'rows', kinds.folders?.map(folderRow))}
 ${section('Pictures', 'pictures', kinds.pictures?.map(picture))}
-${section('Files', 'rows', kinds.files?.map(fileRow))}
+${section(
+  'Files',
+  'rows',
+  kinds.files?.map((entry) => fileRow(entry, folder.isForBrowser))
+)}
 ${entries.length === 0 ? '<p class="empty quiet">This folder is empty.</p>' : pageLinks(folder)}
 </main>`
   )
 }
+
+/** Returns the relative link from a path below `/share/<ID>/` to the shared folder. */
+export const topLinkOf = (path: string): string => `./${'../'.repeat(Math.max(0, path.split('/').length - 4))}`
 
 /** @param topLink - the link to the shared folder, if it can still be opened */
 export const noticePage = (title: string, explanation: string, topLink?: string): string =>
@@ -91,12 +100,12 @@ const folderRow = (entry: DescribedEntry): string =>
 const picture = (entry: DescribedEntry): string =>
   `<li><a href="${linkTo(entry)}"><img src="${linkTo(entry)}?preview=true" alt="Open ${escapeHtml(entry.name)}" loading="lazy" decoding="async"></a><div><p>${text(entry.name)}<small>${formatBytes(sizeOf(entry))}</small></p>${saveButton(entry)}</div>`
 
-function fileRow(entry: DescribedEntry): string {
+function fileRow(entry: DescribedEntry, isForBrowser: boolean): string {
   const label = ICONS.file + text(entry.name)
   if (entry.type !== 'file')
     return `<li><span class="entry">${label}<small>${entry.type === 'symlink' ? 'Symbolic link' : 'Not available'}</small></span>`
   // A browser shows pictures and text in a sandbox. Its players and its PDF viewer may not work there.
-  const href = linkTo(entry) + (/^(?:image|text)\//.test(shownType(entry)) ? '' : '?download=true')
+  const href = linkTo(entry) + (!isForBrowser || /^(?:image|text)\//.test(shownType(entry)) ? '' : '?download=true')
   return `<li><a class="entry" href="${href}">${label}<small>${formatBytes(sizeOf(entry))}</small></a>${saveButton(entry)}`
 }
 

@@ -27,6 +27,7 @@ async function serve(settings: Partial<HttpApiSection> = {}) {
         get: async (cid) => (cid === pinned ? { ...examplePin, cid, allocations: ['a'] } : undefined),
         refresh: async () => false,
         listed: {} as never,
+        scan: {} as never,
         claims: {} as never
       },
       connector: { getBlock: () => Promise.reject(new Error('not here')) },

@@ -12,7 +12,7 @@ import { formatContentPath, parseContentPath } from '../identifiers.ts'
 import type { ParamsCodec } from '../route.ts'
 import { bytes, objectOf, route } from './declare.ts'
 import { pathParams } from './parameters.ts'
-import { queryInteger, queryOf, queryOptional, queryText, wordOf } from './query-of.ts'
+import { queryFlag, queryInteger, queryOf, queryOptional, queryText, wordOf } from './query-of.ts'
 
 export interface ContentQuery {
   /** @default 'file' */
@@ -63,9 +63,10 @@ export const pageParameters = {
   limit: queryInteger('limit', listingLimits.default, 0, listingLimits.max)
 }
 
-const listingQuery = queryOf<ListingQuery>({
+const listingQuery = queryOf<ListingQuery & { readonly withPrivacy?: boolean | undefined }>({
   path: queryText('path', 'error parsing path', (text) => formatContentPath(parseContentPath(text)), String),
-  ...pageParameters
+  ...pageParameters,
+  withPrivacy: queryFlag('privacy')
 })
 
 const ticketParams: ParamsCodec<{ readonly ticket: string }> = {

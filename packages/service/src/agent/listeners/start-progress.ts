@@ -48,7 +48,7 @@ export interface ServedRole {
   readonly servicesOf: (peer: PeerIdString) => string | undefined
   /** Updates what this node knows about the services of other nodes. See `refresh` of `CatalogComponents`. */
   readonly refreshServices?: () => Promise<void> | undefined
-  readonly pins: Pick<Pins, 'get' | 'listed' | 'refresh' | 'claims'>
+  readonly pins: Pick<Pins, 'get' | 'listed' | 'scan' | 'refresh' | 'claims' | 'mayReveal'>
   /** Whether `pins` sends its reads to a server, as it does on a client. @default false */
   readonly asksServer?: boolean
   readonly tokens: AccessTokens

@@ -3,15 +3,18 @@
 import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
 import {
   type CidString,
+  findShare,
   type Pin,
   PinNotFoundError,
   type PinPage,
   type PinRequest,
-  type PinSearch
+  type PinSearch,
+  readLinkId
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { ListOptions, Pins, PinsApi, WarnOptions } from '@quorate/ports'
+import { isOwnersContent } from '@quorate/rules'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { MAX_BATCHES, pinLines } from '../../pins/requests/pin-lines.ts'
 import { refusalOf, refuseDenied } from '../../pins/requests/refuse-denied.ts'
@@ -81,7 +84,11 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
     pinPath: async (path, options, call = {}) => await api.pin(await resolvePath(connector, path, call), options, call),
     async unpin(cid, call = {}) {
       refuseIfReadOnly()
-      return await pins.unpin(cid, call)
+      if (readLinkId(cid) === undefined) return await pins.unpin(cid, call)
+      await pins.refresh('default', call)
+      const share = await findShare(cid, { search: (query) => pins.scan(query, call), listed: (one) => pins.get(one) })
+      // The answer has the pin's CID, which an operator must not learn from the link of an owner.
+      return await pins.unpin(share === undefined || isOwnersContent(share) ? cid : share.cid, call)
     },
     unpinPath: async (path, call = {}) => await api.unpin(await resolvePath(connector, path, call), call),
     async protect(cid, isProtected, call = {}) {

@@ -42,7 +42,7 @@ import { agentRoutes } from './routes/agent.ts'
 import { downloadUrlRoutes, isDownloadUrl } from './routes/download-urls.ts'
 import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
-import { ipfsRoutes } from './routes/ipfs.ts'
+import { ipfsRoutes, type PrivacyComponents } from './routes/ipfs.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
@@ -85,7 +85,12 @@ function needOf(path: string): StartPhase | undefined {
 
 export type AddRoutes = (server: RouteServer, parts: RestApiComponents, reader: ContentReader) => void
 
-export interface RestApiComponents extends Gated, ContentReaderComponents, TicketComponents, DashboardLinks {
+export interface RestApiComponents
+  extends Gated,
+    ContentReaderComponents,
+    TicketComponents,
+    DashboardLinks,
+    PrivacyComponents {
   readonly peer: ClusterPeer
   /** Provides information about this node and the other nodes. If it is omitted, the `/agent` routes are not served. */
   readonly agent?: HttpAgent | undefined

@@ -109,10 +109,21 @@ export function syncRoutes(
     return await storePart(upload, { frames, blocks: peer.blocks, denyList, signal })
   })
 
-  server.object(routes.syncStatus, async ({ query: { request = '' } }) => ({
-    isPublic: peer.trees.isPublic,
-    isWorking: isWorkingOn(request)
-  }))
+  server.object(routes.syncStatus, async (call) => {
+    const { request = '' } = call.query
+    // A question about a request must be answered at once, also without a leader.
+    const hasTree = request === '' && call.sender?.names === undefined
+    const tree = hasTree
+      ? await filesOf(call)
+          .state({ signal: call.signal })
+          .catch(() => undefined)
+      : undefined
+    return {
+      isPublic: peer.trees.isPublic,
+      isWorking: isWorkingOn(request),
+      ...(tree && { isTreePrivate: !tree.isPublic })
+    }
+  })
 
   framesRoute(server, routes.sync, async (frames, call) => {
     const { query, signal } = call

@@ -5,9 +5,10 @@
 
 import { type AbortOptions, errorMessage, slicesOf } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, TrashOutcome, TrashSelection } from '@quorate/client/api'
+import { readShareId } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Claimant, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '@quorate/ports'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, withoutShareMarks } from '@quorate/rules'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { batchLimits } from '../../state/log/ops.ts'
@@ -243,7 +244,7 @@ export class LocalTrash implements Trash {
 
 /**
  * Returns the pin to commit when a removed pin is restored. It gets a new timestamp, and loses its expiry if that has
- * passed.
+ * passed. The pin of a share keeps the content again, but its link has ended for good.
  */
 export function renewed(removed: Pin): Pin {
   const timestampMs = clusterClock.now()
@@ -253,7 +254,8 @@ export function renewed(removed: Pin): Pin {
   const metadata = (isTreeUpload(removed) && removed.private !== undefined ? withoutMarks : userMetadata)(
     removed.metadata
   )
-  return { ...removed, metadata, expireAtMs, timestampMs }
+  const isShare = readShareId(removed.cid) !== undefined
+  return { ...removed, metadata: isShare ? withoutShareMarks(metadata) : metadata, expireAtMs, timestampMs }
 }
 
 type Find = (pins: readonly Pin[]) => Promise<readonly FoundContent[]>

@@ -138,6 +138,7 @@ it('keeps the denials of one content together, also if a request is interrupted 
     findForms: async () => ({ cids: [] }),
     denials,
     readBlocks: read,
+    pins: {} as never,
     connector: { resolve: async () => '' },
     refuseIfReadOnly: () => undefined
   })

@@ -3,6 +3,7 @@
  * `/ipns/<name>`), and for listing folders (`/ls`).
  */
 
+import { errorCode } from '@quorate/base'
 import { BadRequestError, routes } from '@quorate/client/api'
 import {
   answerBytes,
@@ -12,16 +13,21 @@ import {
   type RouteServer,
   refuseWithTargets
 } from '@quorate/http'
-import type { ClusterPeer } from '@quorate/ports'
+import type { ClusterPeer, Pins } from '@quorate/ports'
 import { BINARY, contentHeaders, readsOf, sendContent } from '../content-download.ts'
 import { listingOf } from '../content-listing.ts'
 import type { ContentReader } from '../content-reader.ts'
 import { repoGcJson } from '../repo-gc-json.ts'
 
+export interface PrivacyComponents {
+  /** @default listings do not say whether content is private */
+  readonly pins?: Pick<Pins, 'mayReveal'>
+}
+
 export function ipfsRoutes(
   server: RouteServer,
   peer: ClusterPeer,
-  rules: DeniedPathsComponents,
+  rules: DeniedPathsComponents & PrivacyComponents,
   reader: ContentReader
 ): void {
   server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {
@@ -56,6 +62,12 @@ export function ipfsRoutes(
     const response = reply.raw
     const isOwner = sender?.owner !== undefined
     const content = await reader.open({ path: query.path, isOwner, reads: 'entry', response, signal })
-    return await listingOf(content, query)
+    const listing = await listingOf(content, query)
+    if (query.withPrivacy !== true) return listing
+    const isPublic = await rules.pins?.mayReveal(listing.entry.cid, { signal }).catch((error: unknown) => {
+      // A storing member may not ask. For 0.26.0: its servers lack the call.
+      if (errorCode(error) !== 'forbidden' && errorCode(error) !== 'unknown-method') throw error
+    })
+    return isPublic === undefined ? listing : { ...listing, isPrivate: !isPublic }
   })
 }

@@ -4,15 +4,7 @@
  */
 
 import { slicesOf } from '@quorate/base'
-import {
-  type CidString,
-  type GlobalPinInfo,
-  type Pin,
-  type PinOptions,
-  routes,
-  sharedCid,
-  staleHeader
-} from '@quorate/client/api'
+import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader } from '@quorate/client/api'
 import {
   type Call,
   type DeniedPathsComponents,
@@ -23,7 +15,7 @@ import {
   withWarning
 } from '@quorate/http'
 import type { ClusterPeer, PinsApi, WarnOptions } from '@quorate/ports'
-import { reserveMemory, updatingPin } from '@quorate/rules'
+import { contentOfShare, reserveMemory, updatingPin } from '@quorate/rules'
 
 /**
  * How many CIDs of one status request are queried concurrently. Concurrent calls to the IPFS node and to other peers
@@ -64,7 +56,9 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
     server.object(route, ({ params, sender, signal, by }) => pins(sender).unpinPath(params.path, { signal, by }))
   }
 
-  server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(sharedCid(params.cid), { signal }))
+  server.stream(routes.pinsContaining, async function* ({ params, signal }) {
+    yield* peer.takedown.search(await contentOfShare(peer, params.cid, signal), { signal })
+  })
   server.object(routes.pinClaims, ({ params, sender, signal }) => pins(sender).claims(params.cid, { signal }))
   server.pages(routes.replacements, ({ sender, signal }) => pins(sender).replacements({ signal }))
   server.object(routes.protect, ({ params, sender, signal }) => pins(sender).protect(params.cid, true, { signal }))

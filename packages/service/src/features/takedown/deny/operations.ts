@@ -1,14 +1,22 @@
 /** The API operations on the list of denied content. */
 
 import { Deadline, errorCode } from '@quorate/base'
-import { ApiError, type CidString, readSharePath, sharedCid, type Variants, variantOf } from '@quorate/client/api'
+import {
+  ApiError,
+  type CidString,
+  readLinkId,
+  readSharePath,
+  sharedCid,
+  type Variants,
+  variantOf
+} from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { Denials, DenialsApi, ReadBlocks } from '@quorate/ports'
+import type { Denials, DenialsApi } from '@quorate/ports'
 import { resolvePath } from '../../../pins/requests/resolve-path.ts'
 import type { FindForms } from '../search/stored-forms.ts'
 import { withHeartbeat } from '../steps.ts'
 import { denyGroup, groupOf, othersOf } from './denial-group.ts'
-import { pathBelowShare } from './shared-content.ts'
+import { pathBelowShare, type SharedContentComponents } from './shared-content.ts'
 import { computeVariants } from './variants.ts'
 
 /**
@@ -22,12 +30,10 @@ const DENY_HASH_TIMEOUT_MS = 45_000
  */
 export const ERASE_HASH_TIMEOUT_MS = 10 * 60_000
 
-export interface DenialOperationsComponents {
+export interface DenialOperationsComponents extends SharedContentComponents {
   readonly denials: Denials
   /** The unwrapped IPFS node, because paths must be resolved through denied blocks too. */
   readonly connector: Pick<IpfsConnector, 'resolve'>
-  /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
-  readonly readBlocks: ReadBlocks
   readonly findForms: FindForms
   /** Throws an `ApiError` with the code `read-only` if this peer must not change the cluster. */
   readonly refuseIfReadOnly: () => void
@@ -37,6 +43,7 @@ export function denialOperations({
   denials,
   connector,
   readBlocks,
+  pins,
   findForms,
   refuseIfReadOnly
 }: DenialOperationsComponents): DenialsApi {
@@ -95,7 +102,8 @@ export function denialOperations({
       refuseIfReadOnly()
       // A backup or an earlier release may have denied the ID of a share itself.
       const isOfShare = sharedCid(given) !== given && (await groupOf(denials, [given], call)).length === 0
-      const cid = isOfShare ? sharedCid(given) : given
+      const shared = readLinkId(given) ? await api.find(`/share/${given}`, 'remove', call) : given
+      const cid = isOfShare ? sharedCid(given) : shared
       const group = await groupOf(denials, [cid], call)
       const variants = othersOf(
         cid,
@@ -116,7 +124,11 @@ export function denialOperations({
       if (listed !== undefined && (purpose === 'remove' || !path.startsWith('/ipns/'))) return listed.cid
       try {
         const share = readSharePath(path)
-        return await resolvePath(connector, share ? await pathBelowShare(readBlocks, share, call.signal) : path, call)
+        return await resolvePath(
+          connector,
+          share ? await pathBelowShare({ readBlocks, pins }, share, call.signal) : path,
+          call
+        )
       } catch (error) {
         // After an erasure, the name may not resolve any more. Fall back to the stored CID, because operators repeat
         // the command to see its progress.

@@ -1,17 +1,35 @@
-/** Finds the content that the link of a share names, also if the share has ended or its content is denied. */
+/** Finds the content that the link of a share names, also if the content is denied. */
 
-import { ApiError, type CidString, type SharePath } from '@quorate/client/api'
+import { ApiError, type CidString, findShare, readShareId, type SharePath } from '@quorate/client/api'
 import { inlineBytes, openEntry, parseCid, RAW } from '@quorate/ipfs/dag'
-import type { ReadBlocks } from '@quorate/ports'
+import type { Pins, ReadBlocks } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
+
+export interface SharedContentComponents {
+  /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
+  readonly readBlocks: ReadBlocks
+  readonly pins: Pick<Pins, 'refresh' | 'scan' | 'listed'>
+}
 
 /** Returns the `/ipfs/` path for a path below a share. After the ID of a file, it is only a name for the download. */
 export async function pathBelowShare(
-  readBlocks: ReadBlocks,
-  { cid, segments }: SharePath,
+  { readBlocks, pins }: SharedContentComponents,
+  { id, segments }: SharePath,
   signal: AbortSignal = new AbortController().signal
 ): Promise<string> {
-  return ['/ipfs', cid, ...((await isFile(readBlocks, cid, signal)) ? [] : segments)].join('/')
+  const { cid } = readShareId(id) ?? readShareId(await pinOfLink(pins, id, signal))!
+  return ['/ipfs', cid, ...(segments.length === 0 || (await isFile(readBlocks, cid, signal)) ? [] : segments)].join('/')
+}
+
+async function pinOfLink(pins: SharedContentComponents['pins'], id: string, signal: AbortSignal): Promise<CidString> {
+  await pins.refresh('default', { signal })
+  const pin = await findShare(id, {
+    search: (query) => pins.scan(query, { signal }),
+    listed: (cid) => pins.listed(cid)
+  })
+  if (pin !== undefined) return pin.cid
+  const remedy = 'Name the content by its CID or by its path in the tree'
+  throw new ApiError('content-not-found', `the share ${id} has ended, or is not one of this cluster. ${remedy}`)
 }
 
 async function isFile(readBlocks: ReadBlocks, text: CidString, signal: AbortSignal): Promise<boolean> {
