@@ -23,7 +23,7 @@ const isPrivate = async (client: QuorateClient, cid: string): Promise<boolean> =
   (await client.allocation(cid)).pin.private === true
 
 async function write({ files }: QuorateClient, path: string): Promise<string> {
-  await files.write(path, Buffer.from(`the text of ${path}`), { parents: true })
+  await files.write(path, Buffer.from(`the text of ${path}`), { create: true, parents: true })
   return (await files.stat(path)).cid
 }
 
