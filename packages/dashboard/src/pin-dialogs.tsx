@@ -1,4 +1,4 @@
-/** The dialogs that change the name, the privacy or the replication factor of a pin, and leave its other options unchanged. */
+/** The dialogs that change the name, the privacy or the replication factor of a pin, and keep its other options. */
 
 import type { Pin, PinClaim } from '@quorate/client'
 import type { ComponentChildren } from 'preact'

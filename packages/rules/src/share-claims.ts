@@ -48,7 +48,7 @@ function isOfCreator({ cid, metadata }: Pin): boolean {
   return actual.subarray(0, expected.length).equals(expected)
 }
 
-/** For an admin's request: returns the shared content for the link ID or the pin of a share, and any other CID as it is. */
+/** For admins: returns the shared content for the link ID or the pin of a share, and any other CID as it is. */
 export const contentOfShare = async (
   { denials }: Pick<ClusterPeer, 'denials'>,
   cid: string,

@@ -1,9 +1,9 @@
 /**
- * A *share* is the pin of a small block that has a random stamp and links to the shared content. The block is inlined in
- * its CID, so the pin keeps the content without touching any other pin of it (decision 0090).
+ * A *share* is the pin of a small block that has a random stamp and links to the shared content. The block is inlined
+ * in its CID, so the pin keeps the content without touching any other pin of it (decision 0090).
  *
- * That CID contains the content's CID, so recipients get the *link ID* instead, which has only the stamp. The link ID of
- * a share from a release up to 0.26.0 is the CID of its pin.
+ * That CID contains the content's CID, so recipients get the *link ID* instead, which has only the stamp. The link ID
+ * of a share from a release up to 0.26.0 is the CID of its pin.
  */
 
 import { cidFromBytes, cidToBytes } from './identifiers.ts'
@@ -31,8 +31,8 @@ const LINK_BLOCK_BYTES = HEAD.length + STAMP_BYTES + 2
 /**
  * The keys in the metadata of a share's pin. `path` says where the content was. `key` has a random text that only the
  * creator knows, and so tells the creator's pin from a recipient's pin of the same ID (decision 0103). Servers
- * add `ended` when they report a pin whose share has ended, because storing members and mirrors cannot read the claims of
- * owners. A mirror keeps it in its copy.
+ * add `ended` when they report a pin whose share has ended, because storing members and mirrors cannot read the claims
+ * of owners. A mirror keeps it in its copy.
  */
 export const shareMarks = { path: 'quorate-share', key: 'quorate-share-key', ended: 'quorate-share-ended' } as const
 

@@ -1,6 +1,6 @@
 /**
- * Finds the pin of a share by its link ID. Pins are sorted by the bytes of their CIDs, and the link ID has the beginning
- * of those bytes, so a search that starts there needs no index (decision 0090).
+ * Finds the pin of a share by its link ID. Pins are sorted by the bytes of their CIDs, and the link ID has the
+ * beginning of those bytes, so a search that starts there needs no index (decision 0090).
  */
 
 import { cidFromBytes, cidToBytes } from './identifiers.ts'
