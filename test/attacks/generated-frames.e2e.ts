@@ -94,6 +94,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Servers.drain': { peer: 'generated', draining: true },
     'Servers.allowPrivate': { peer: 'generated', isAllowed: true },
     'Ipfs.publish': { cid: 'bafkqaaa' },
+    'Trees.store': { blocks: [], placement: { holders: [], minimum: 1 }, isRemoval: false },
     'Servers.transfer': { to: id },
     'Servers.status': null,
     'Servers.rebalance': null,

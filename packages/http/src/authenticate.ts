@@ -56,6 +56,8 @@ export interface Sender {
    * the request of a caller.
    */
   readonly isMirror?: boolean
+  /** For 0.26.0: true for a mirror of that release, which would give private pins to strangers. */
+  readonly onlyPublic?: boolean
   /**
    * Checks whether the sender's access token is still valid, or for an anonymous sender, whether the API is still open.
    */

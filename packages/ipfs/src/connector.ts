@@ -228,6 +228,12 @@ export interface SwarmRoles {
    * @default none
    */
   readonly unfilteredReaders?: readonly PeerIdString[]
+  /**
+   * The trusted nodes and readers that get only public blocks, whether they ask for them or an upload is pushed.
+   *
+   * @default none
+   */
+  readonly onlyPublic?: readonly PeerIdString[]
   /** True if the list of addresses includes every trusted node. */
   readonly isComplete: boolean
 }

@@ -20,6 +20,8 @@ export interface FollowedEvents extends EventsQuery {
   readonly withHidden?: boolean | undefined
   /** If true, no event shows a CID of an owner's private content. */
   readonly isBelowAdmin?: boolean | undefined
+  /** For 0.26.0: if true, there are no events for new private pins. */
+  readonly onlyPublic?: boolean | undefined
 }
 
 /** What the cluster did since the previous sample. The charts of the dashboard show these numbers. */

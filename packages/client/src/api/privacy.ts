@@ -12,6 +12,9 @@ type Described = Pick<Pin, 'cid' | 'name' | 'metadata' | 'private'>
  */
 export type NoPrivate = 'kubo' | 'storing' | 'old-release'
 
+/** For 0.26.0: whether a version is that release, which gives every block to strangers. */
+export const disclosesAll = (version: string | undefined): boolean => version?.startsWith('0.26.') === true
+
 /** Every ID of a share begins with this, so other CIDs need not be decoded. */
 const INLINE_CBOR = 'bafyqa'
 

@@ -24,6 +24,7 @@ import { featureLevel } from '../doctor/feature-level.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
 import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
+import { privateHolders } from '../doctor/private-holders.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
 import { publishedPins } from '../doctor/published.ts'
 import { replacedMembers } from '../doctor/replaced-members.ts'
@@ -113,6 +114,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ...unasked.map(({ name }) => name)
     ]),
     ...lostTrees(facts),
+    ...privateHolders(facts),
     ...orphanedCopies(facts),
     ...waitingReplacements(facts),
     ...auditedContent(facts),

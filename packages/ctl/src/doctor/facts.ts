@@ -31,6 +31,7 @@ import {
 } from '@quorate/client'
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
+import { findUnreplaced } from './private-holders.ts'
 
 /**
  * Timeout for the health checks, which the peer itself stops after 16 s. Together with the two timeouts below, this
@@ -89,6 +90,8 @@ export interface Facts {
   /** The first few trees whose current version is lost. */
   readonly lostTrees?: readonly LostTree[]
   readonly published?: PublishedPins | undefined
+  /** The members that keep private content although they should not have it. */
+  readonly unreplaced?: readonly GroupMember[]
   readonly unexplained?: readonly UnexplainedRow[]
   readonly lackingRetained?: readonly RemovedPin[]
   /** Whether the cluster has owners. Also false if the caller is not allowed to list them. */
@@ -180,6 +183,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     replacements: ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
     lostTrees: ask('trees', (options) => collect(client.files.lost(options), MAX_LOST_TREES)),
     published: ask('published', async (options) => [await client.files.published(options)]).then(([found]) => found),
+    unreplaced: ask(undefined, (options) => findUnreplaced(client, members, options)),
     unexplained: ask('audit', (options) => collect(client.unexplainedPins(options), MAX_AUDITED)),
     lackingRetained: ask('audit', (options) => collect(client.lackingRetained(options), MAX_AUDITED)),
     names: ask('names', (options) => client.names.list(options)),

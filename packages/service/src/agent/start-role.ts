@@ -5,10 +5,12 @@
 
 import type { RunDaemonOptions } from '@quorate/config'
 import type { Pool } from '../cluster/members/pool.ts'
+import { DiscreetKubo } from '../content/blocks/discreet-kubo.ts'
 import { MIRRORS_METRIC, mirrorsIn } from '../features/datacenters/index.ts'
 import type { OpenFeatures } from '../features/feature.ts'
 import { createNames, resolvingNames } from '../features/names/index.ts'
 import { refusingConnector } from '../features/takedown/index.ts'
+import { onlyStores } from '../pins/holders.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { RoleParts } from './role.ts'
@@ -50,11 +52,14 @@ export async function startRole(
   parts.use(node.disks?.follow(ipfsNode.connector, () => metrics?.report(config.informer.disk?.metricType ?? '')))
   const features = unopenedFeatures()
   const names = parts.use(createNames(config, policy, ipfsNode.connector, (id) => features.hooks.ownRecord(id)))
-  const refusing = resolvingNames(refusingConnector(ipfsNode.connector, endpoints.denyList), names)
-  const ipfs = { ...ipfsNode, names, refusing, connector: resolvingNames(ipfsNode.connector, names) }
+  const kubo = ipfsNode.connector.kubo && parts.use(new DiscreetKubo(ipfsNode.connector))
+  const connector = kubo?.connector ?? ipfsNode.connector
+  const refusing = resolvingNames(refusingConnector(connector, endpoints.denyList), names)
+  const ipfs = { ...ipfsNode, names, refusing, connector: resolvingNames(connector, names) }
   const role = await openRole(ipfs, parts, features)
   const { pins, members, monitor, leader, holdsPins } = role.sources
   const peer = await createPeer(node, ipfs, role, features, parts)
+  kubo?.connect({ pins, blocks: peer.api.blocks, onlyStores: () => onlyStores(members, network.id) })
   const { denials } = peer.api
   parts.use(
     await serveMetrics(node, {

@@ -7,6 +7,7 @@
  */
 
 import { errorCode } from '@quorate/base'
+import type { Pin } from '@quorate/client/api'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import type { ClusterPeer, Servers, Trash } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
@@ -21,13 +22,13 @@ import { nameOfPeer } from '../cluster/peer-names.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
-import { concerns } from '../pins/tracker/decide.ts'
 import type { PeerRecord } from '../state/access/peer-record.ts'
 import type { OpResult } from '../state/log/ops.ts'
 import { UPLOAD } from '../state/pins/claims.ts'
-import { encodePin, readPinHead } from '../state/pins/pin-codec.ts'
+import { decodePin, encodePin, readPinHead } from '../state/pins/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { CATCH_UP_MS, type ClientChecks, collectWarnings } from './client-checks.ts'
+import { ClientView } from './client-view.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { answer } from './relay.ts'
 import { StoringJoins } from './storing-joins.ts'
@@ -142,40 +143,64 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
 function answerPins(components: AnswerClientsComponents, checks: ClientChecks): void {
   const { pins } = components
   const { handle, handleStream, withIndex } = checks
-  handle(rpcMethods.pins.get, async ({ cid, lineage }, { peer }) => {
+  handle(rpcMethods.pins.get, async ({ cid, lineage }, context) => {
+    const { peer } = context
+    const view = new ClientView(components, context)
     // A storing member must not learn the roots of trees that it does not hold.
     const isStoring = components.records.get(peer)?.storing !== undefined
     const { pin, kept, latest, versionAtMs } = await components.trash.lookUp(cid, { lineage })
     const more = {
       kept,
       versionAtMs,
-      ...(latest && (!isStoring || concerns(latest, peer)) && { latest: encodePin(latest) })
+      ...(latest && (!isStoring || view.holds(latest)) && { latest: encodePin(view.shown(latest)) })
     }
     if (pin === undefined) return more
     const shown = await pins.listed(cid)
-    const [record, listed] = [encodePin(pin), shown && encodePin(shown)]
+    const [record, listed] = [encodePin(view.shown(pin)), shown && encodePin(view.shown(shown))]
     if (listed === undefined) return { pin: record, ...more, isHidden: true }
     return { pin: record, ...more, ...(Buffer.compare(record, listed) !== 0 && { listed }) }
   })
-  handleStream(rpcMethods.pins.replacements, async function* (_request, { peer, signal }) {
+  handleStream(rpcMethods.pins.replacements, async function* (_request, context) {
+    const { peer, signal } = context
+    const view = new ClientView(components, context)
+    const isSeen = async (cid: string): Promise<boolean> => {
+      const pin = await pins.get(cid)
+      return pin !== undefined && view.sees(pin)
+    }
     // A storing member must not learn the names of owners.
     const isStoring = components.records.get(peer)?.storing !== undefined
     for await (const page of pins.replacements({ signal }))
-      yield* page.filter(({ owner }) => !isStoring || owner === '')
+      for (const row of page.filter(({ owner }) => !isStoring || owner === ''))
+        if (!view.hidesPrivate || ((await isSeen(row.cid)) && (await isSeen(row.successor)))) yield row
   })
-  handleStream(rpcMethods.pins.list, async function* ({ own, last }, { peer, signal }) {
+  handleStream(rpcMethods.pins.list, async function* ({ own, last }, context) {
+    const { peer, signal } = context
     const id = Buffer.from(peer)
+    const view = new ClientView(components, context)
+    const isFiltered = own ? view.skipsPrivate : view.hidesPrivate
+    const isListed = (pin: Pin): boolean => (own ? view.holds(pin) : view.sees(pin))
     for await (const page of components.state.pages({ signal, after: last }))
-      for (const { record } of page) if (!own || readPinHead(record, id).isHeld) yield record
+      for (const { record } of page)
+        if (isFiltered ? isListed(decodePin(record).pin) : !own || readPinHead(record, id).isHeld) yield record
   })
   handle(rpcMethods.pins.refresh, async ({ consistency, tokenId }, { signal }) => {
     const stale = await pins.refresh(consistency, { signal })
     const isRevoked = tokenId !== undefined && !stale && !components.state.tokens().has(tokenId)
     return withIndex({ stale, ...(isRevoked && { isRevoked }) })
   })
-  handle(rpcMethods.pins.scan, async ({ query }, { signal }) => {
-    const page = await pins.scan({ ...query, after: query.after, statuses: undefined }, { signal })
-    return { pins: page.pins.map(encodePin), next: page.next }
+  handle(rpcMethods.pins.scan, async ({ query }, context) => {
+    const view = new ClientView(components, context)
+    for (let { after } = query; ; ) {
+      const { pins: found, next } = await pins.scan(
+        { ...query, after, statuses: undefined },
+        { signal: context.signal }
+      )
+      const seen = found.filter((pin) => view.sees(pin))
+      if (!view.hidesPrivate || next === undefined) return { pins: seen.map(encodePin), next }
+      // The place at which the search continues must not be the CID of a hidden pin.
+      if (seen.length > 0) return { pins: seen.map(encodePin), next: seen.at(-1)!.cid }
+      after = next
+    }
   })
   handle(rpcMethods.pins.plan, async ({ options }, { peer, signal }) => {
     const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options, { receiver: peer })

@@ -8,12 +8,13 @@
  * server, the number shows that it is the same write, and it is applied only once.
  */
 
-import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
+import { ApiError, type CidString, isPrivate, type PeerIdString } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
 import { ClientSessionExpiredError } from '../cluster/consensus/raft-consensus.ts'
+import { pinsAskedIn } from '../cluster/rpc/old-callers.ts'
 import type { CallContext, PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { OpResult } from '../state/log/ops.ts'
-import type { PeerRecords } from '../state/pinset-state.ts'
+import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 
 export interface ClientChecks {
   /** Resolves once this server has applied the log up to `index`. */
@@ -50,6 +51,7 @@ export interface ClientChecksComponents {
   readonly rpc: PeerRpc
   readonly raft: Pick<Raft<OpResult>, 'status' | 'waitApplied'>
   readonly records: PeerRecords
+  readonly state?: Pick<PinsetState, 'get'>
   /** `refusal` says why this server cannot answer yet, and returns undefined if it can. */
   readonly readiness: { refusal(): string | undefined }
 }
@@ -60,7 +62,7 @@ export interface ClientChecksComponents {
  * @param self - the peer ID of this server
  */
 export function createClientChecks(
-  { rpc, raft, records, readiness }: ClientChecksComponents,
+  { rpc, raft, records, readiness, state }: ClientChecksComponents,
   self: PeerIdString
 ): ClientChecks {
   const ifReady: ClientChecks['ifReady'] = (local) => {
@@ -84,6 +86,13 @@ export function createClientChecks(
     if (records.get(peer)?.session === stamp.session) return
     throw new ClientSessionExpiredError(`session ${stamp.session} is not the current session of ${peer}`)
   }
+  // For 0.26.0: it does not say that an upload is public, so the blocks that it has pushed would look private.
+  const keepPublic = async (requests: ReturnType<typeof pinsAskedIn>): Promise<void> => {
+    for (const request of requests) {
+      const pin = await state?.get(request.cid)
+      if (pin === undefined || !isPrivate(pin)) request.options = { ...request.options, private: false }
+    }
+  }
   return {
     caughtUp,
     ifReady,
@@ -93,6 +102,7 @@ export function createClientChecks(
         const { after = 0, stamp } = (request ?? {}) as { readonly after?: number; readonly stamp?: SessionStamp }
         await caughtUp(after, context.signal)
         if (stamp !== undefined) await checkSession(stamp, context)
+        if (context.isOld === true) await keepPublic(pinsAskedIn(method, request))
         return await handler(request, context)
       }),
     handleStream: (method, handler, frameBytes) =>

@@ -5,7 +5,7 @@
  */
 
 import { pause, Wakeup } from '@quorate/base'
-import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
+import { ApiError, isPrivate, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Members, PeerMonitor, Pins, PinsetChange } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { foundingIn } from '../cluster/consensus/founding-id.ts'
@@ -15,12 +15,12 @@ import { ipfsAddressesIn } from '../cluster/monitor/informers/ping.ts'
 import type { RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
 import type { CallContext } from '../cluster/rpc/peer-rpc.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../cluster/swarm/remote-metrics.ts'
-import { concerns } from '../pins/tracker/decide.ts'
 import { TokenTable } from '../state/access/token-table.ts'
 import type { OpResult } from '../state/log/ops.ts'
 import { encodePin } from '../state/pins/pin-codec.ts'
 import { approximateBytes } from '../state/pins/recent-list.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
+import { ClientView, type ClientViewComponents } from './client-view.ts'
 import { TokenSender } from './followed-tokens.ts'
 
 /**
@@ -79,7 +79,7 @@ export interface FollowComponents {
   readonly members: Members
   readonly pins: Pick<Pins, 'follow' | 'count'>
   readonly records: PeerRecords
-  readonly state: Pick<PinsetState, 'tokens' | 'watchTokens'>
+  readonly state: Pick<PinsetState, 'tokens' | 'watchTokens'> & ClientViewComponents['state']
   /** Creates the feeds of all features for a new stream. */
   readonly openFeeds: () => readonly Feed[]
   readonly monitor: PeerMonitor
@@ -98,7 +98,7 @@ export function createFollow(
   const directory = createDirectory(components)
   /** A new stream of a client ends its previous one, so that a client cannot fill the server's memory with buffers. */
   const streams = new Map<PeerIdString, AbortController>()
-  return async function* (after, { peer, signal }) {
+  return async function* (after, { peer, signal, ...context }) {
     const replaced = new AbortController()
     streams.get(peer)?.abort()
     streams.set(peer, replaced)
@@ -107,7 +107,7 @@ export function createFollow(
         components,
         directory,
         { after, which },
-        { peer, signal: AbortSignal.any([signal, replaced.signal]) }
+        { ...context, peer, signal: AbortSignal.any([signal, replaced.signal]) }
       )
     } finally {
       if (streams.get(peer) === replaced) streams.delete(peer)
@@ -116,15 +116,19 @@ export function createFollow(
 }
 
 async function* follow(
-  { raft, consensus, pins, records, state, openFeeds }: FollowComponents,
+  components: FollowComponents,
   directory: () => RowMembers,
   { after, which }: { readonly after: number | undefined; readonly which: 'own' | 'all' },
-  { peer, signal }: CallContext
+  context: CallContext
 ): AsyncGenerator<FollowRow> {
+  const { raft, consensus, pins, records, state, openFeeds } = components
+  const { peer, signal } = context
   const news = new Wakeup()
   const begun = raft.status().appliedIndex
-  const queue = new ChangeQueue(which === 'all' ? undefined : peer)
-  if (after === undefined) queue.push({ type: 'restored' }, begun)
+  const queue = new ChangeQueue(which, () => new ClientView(components, context))
+  // For 0.26.0: it may have lost its right to private pins while it was not connected.
+  if (after === undefined || (context.isOld === true && queue.view.skipsPrivate && which === 'own'))
+    queue.push({ type: 'restored' }, begun)
   const unfollow = pins.follow((change, index) => {
     // A restarted server replays its log, so skip the changes that the client has already seen.
     if (index > (after ?? begun) || change.type === 'restored') queue.push(change, index)
@@ -141,6 +145,7 @@ async function* follow(
       if (records.get(peer)?.session === undefined) throw new ApiError('forbidden', `${peer} is not a client any more`)
       // Read the index before taking changes from the queue, so that every change up to this index has been queued.
       const { appliedIndex } = raft.status()
+      if (queue.refreshView()) queue.push({ type: 'restored' }, appliedIndex)
       const { changes, lastIndex, nextIndex } = queue.take()
       const members = directory()
       const leader = consensus.leader()
@@ -177,13 +182,25 @@ async function* follow(
  * clients, not copied.
  */
 class ChangeQueue {
-  readonly #peer: PeerIdString | undefined
+  readonly #which: 'own' | 'all'
+  readonly #viewNow: () => ClientView
+  /** The rights of the client when the last row was made. */
+  view: ClientView
   #waiting: { readonly change: PinsetChange; readonly index: number; readonly bytes: number }[] = []
   #bytes = 0
 
-  /** @param peer - the queue accepts only changes of pins that this peer holds. If undefined, it accepts all changes */
-  constructor(peer: PeerIdString | undefined) {
-    this.#peer = peer
+  /** @param which - with `own`, the queue accepts only changes of pins that the client holds */
+  constructor(which: 'own' | 'all', viewNow: () => ClientView) {
+    this.#which = which
+    this.#viewNow = viewNow
+    this.view = viewNow()
+  }
+
+  /** Returns whether the client has gained or lost the right to private pins, so that it must compare all pins. */
+  refreshView(): boolean {
+    const before = this.view
+    this.view = this.#viewNow()
+    return before.skipsPrivate !== this.view.skipsPrivate
   }
 
   get length(): number {
@@ -223,7 +240,7 @@ class ChangeQueue {
       lastIndex = index
       if (change.type === 'restored') changes.push(change)
       else {
-        const pin = encodePin(change.pin)
+        const pin = encodePin(this.view.shown(change.pin))
         bytes += pin.length
         changes.push({ type: change.type, pin, ...(change.hidden && { hidden: change.hidden }) })
       }
@@ -234,9 +251,11 @@ class ChangeQueue {
 
   /** Whether the change concerns a pin that the client holds, or held before the change. */
   #isIts(change: PinsetChange): boolean {
-    const peer = this.#peer
-    if (change.type === 'restored' || peer === undefined) return true
-    const isHeld = (pin: Pin | undefined): boolean => pin !== undefined && concerns(pin, peer)
+    if (change.type === 'restored') return true
+    // Only a private pin needs the very latest rights.
+    const view = isPrivate(change.pin) ? this.#viewNow() : this.view
+    const isHeld = (pin: Pin | undefined): boolean =>
+      pin !== undefined && (this.#which === 'own' ? view.holds(pin) : view.sees(pin))
     return isHeld(change.pin) || (change.type === 'pin' && isHeld(change.before))
   }
 }

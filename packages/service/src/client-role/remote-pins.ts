@@ -3,7 +3,7 @@
  * are, because their answers depend on who asks (`answer-clients.ts`).
  */
 
-import { type AbortOptions, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, fallbackOn, pauseOrThrow } from '@quorate/base'
 import type { CidString, Pin, PinOptions, PinPage, PinSearch, Replacement } from '@quorate/client/api'
 import type {
   ClaimOptions,
@@ -39,7 +39,6 @@ const FOLLOWED_INTERVAL_MS = 100
 
 export class RemotePins implements Pins {
   readonly claims: Pins['claims']
-  readonly mayReveal: Pins['mayReveal']
   readonly protect: Pins['protect']
   readonly fences: Fences
   /** The fence from the last plan of an upload. An earlier fence is safe, because the cluster only passes it sooner. */
@@ -53,7 +52,6 @@ export class RemotePins implements Pins {
     this.#changes = changes
     const relayed = relay(rpcMethods.claims, calls)
     this.claims = relayed.claims
-    this.mayReveal = relayed.mayReveal
     this.protect = relayed.protect
     this.fences = { ...relay(rpcMethods.fences, calls), next: async () => this.#fence }
   }
@@ -61,6 +59,18 @@ export class RemotePins implements Pins {
   async get(cid: CidString, call: AbortOptions = {}): Promise<Pin | undefined> {
     const { pin } = await this.#read(cid, call)
     return pin && decodePin(pin).pin
+  }
+
+  async mayReveal(cid: CidString, call: AbortOptions = {}): Promise<boolean> {
+    const { link, rpc, seen } = this.#parts
+    const method = rpcMethods.claims.mayReveal
+    const { may } = await link.ask(method.what, call, (server, signal) =>
+      // For 0.26.0: it lacks this call, and gives strangers all that it has.
+      rpc
+        .call(server, method, { cid, after: seen.index }, { signal })
+        .catch(fallbackOn('unknown-method', { may: true }))
+    )
+    return may
   }
 
   async listed(cid: CidString): Promise<Pin | undefined> {

@@ -23,6 +23,7 @@ import {
 } from '@quorate/ipfs/dag'
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload, UploadPinOptions } from '@quorate/ports'
+import { notInKubo } from '../pins/holders.ts'
 import { resolvePath } from '../pins/requests/resolve-path.ts'
 import { PARTS_UNTIL } from '../state/pins/marks.ts'
 import { awaitingParts, CarBlocks, CarParts, hasRoot } from './upload/car-parts.ts'
@@ -147,6 +148,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const options = { ...asked, userAllocations, private: !isPublic }
     if (!isPublic && options.shard) throw new InvalidPinError('private=true: a sharded upload cannot be private')
     const { connector, copies, denyList } = this.#parts
+    if (!isPublic && connector.kubo !== undefined) throw notInKubo('leave out --private')
     const hasNoName = asked.autoName === true && asked.name === '' && pinRoot === undefined
     const names = hasNoName ? new TopNames(encoded?.name) : undefined
     const files = inTurns(names?.watch(entries) ?? entries)

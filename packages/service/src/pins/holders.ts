@@ -1,6 +1,13 @@
 /** Determines which members should hold a pin, and the minimum number of copies that it needs. */
 
-import { isPrivate, type NoPrivate, NotEnoughAllocationsError, type PeerIdString, type Pin } from '@quorate/client/api'
+import {
+  BadRequestError,
+  isPrivate,
+  type NoPrivate,
+  NotEnoughAllocationsError,
+  type PeerIdString,
+  type Pin
+} from '@quorate/client/api'
 import type { Member, Members } from '@quorate/ports'
 import { isEverywhere } from './requests/pin-request.ts'
 import type { Peer } from './tracker/decide.ts'
@@ -23,6 +30,13 @@ export const barredIn = (members: Members): ReadonlyMap<PeerIdString, NoPrivate>
     (list) => new Map(list.flatMap(({ id, noPrivate }) => (noPrivate === undefined ? [] : [[id, noPrivate]])))
   )
 
+/** Whether a member must not even learn the CIDs of private pins. A full member with Kubo keeps them from its Kubo. */
+export const hidesPrivate = ({ noPrivate, storing }: Member): boolean =>
+  noPrivate !== undefined && (noPrivate !== 'kubo' || storing !== undefined)
+
+/** Whether such a member is told of a pin. It must know the private pins that are still allocated to it. */
+export const maySee = (pin: Pin, peer: PeerIdString): boolean => !isPrivate(pin) || pin.allocations.includes(peer)
+
 /** Completes the sentence "It gets no private content, because". */
 export const WHY_NO_PRIVATE: Readonly<Record<NoPrivate, string>> = {
   kubo: 'it uses Kubo, which gives every block to strangers',
@@ -40,6 +54,12 @@ export function requirePrivateHolder(members: Members): void {
     `no member can keep content private, as Kubo gives every block to strangers. ${PRIVATE_REMEDY}`
   )
 }
+
+/** The refusal of a peer that would have to store private blocks in its Kubo. */
+export const notInKubo = (remedy: string): BadRequestError =>
+  new BadRequestError(
+    `this peer stores no private content, because ${WHY_NO_PRIVATE.kubo}. Send the request to a peer with the embedded IPFS node, or ${remedy}`
+  )
 
 /** Whether the peer is a storing member. */
 export const onlyStores = (members: Members, peer: PeerIdString): boolean =>

@@ -51,6 +51,8 @@ export interface BlockClientComponents extends FindComponents, SourceComponents 
   readonly sources: () => readonly string[]
   /** Whether a source belongs to this cluster. False for the sources in other datacenters. */
   readonly isTrusted: (node: string) => boolean
+  /** False for a source that should not learn the CIDs of private blocks. @default true for every source */
+  readonly getsPrivate?: (node: string) => boolean
   /** Returns all connected nodes that may be asked by bitswap. */
   readonly peers: () => readonly string[]
 }
@@ -209,18 +211,29 @@ export class BlockClient {
 
   /**
    * Locates a batch of blocks by sending one request to each connected source. Each block is assigned to the first
-   * source that reports having it.
+   * source that reports having it. A source that gets no private blocks is asked only for those that no other has,
+   * because it may have the last copy.
    */
   async #findAll(questions: readonly Question<CID, Located>[]): Promise<void> {
-    const request = encodeCids(questions.map(({ cid }) => cid))
-    let silent = this.#components.sources().length
-    const asking = this.#usable().map(async (source) => {
-      const answer = await this.#components.rpc.call(source.id, 'has', request, { timeoutMs: SILENCE_MS })
-      source.heardAtMs = performance.now()
-      silent--
-      for (const [i, { resolve }] of questions.entries()) if (answer[i] === 1) resolve(source)
-    })
-    await Promise.allSettled(asking)
+    const { rpc, sources, getsPrivate = () => true } = this.#components
+    const open = new Set(questions)
+    let silent = sources().length
+    const askAll = async (group: readonly BlockSource[]): Promise<void> => {
+      const asked = [...open]
+      const request = encodeCids(asked.map(({ cid }) => cid))
+      const asking = group.map(async (source) => {
+        const answer = await rpc.call(source.id, 'has', request, { timeoutMs: SILENCE_MS })
+        source.heardAtMs = performance.now()
+        silent--
+        for (const [i, question] of asked.entries())
+          if (answer[i] === 1 && open.delete(question)) question.resolve(source)
+      })
+      await Promise.allSettled(asking)
+    }
+    const usable = this.#usable()
+    const last = usable.filter(({ id }) => !getsPrivate(id))
+    await askAll(usable.filter((source) => !last.includes(source)))
+    if (last.length > 0 && open.size > 0) await askAll(last)
     // Report the blocks that no source has. The promises of the blocks that were found are already resolved, so this
     // call does not change them.
     for (const { resolve } of questions) resolve(silent === 0 ? 'nowhere' : undefined)

@@ -14,7 +14,15 @@ import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
 import { inBatches } from '../store/questions.ts'
-import { decodeRelayed, encodeCids, encodeRelayed, MAX_CIDS, MAX_RELAYED_NODES } from './block-frames.ts'
+import {
+  decodeGet,
+  decodeRelayed,
+  encodeCids,
+  encodeRelayed,
+  MAX_CIDS,
+  MAX_RELAYED_NODES,
+  withTerms
+} from './block-frames.ts'
 import type { Uplink } from './uplink.ts'
 
 /**
@@ -46,11 +54,13 @@ const IDLE_MS = 60_000
  *
  * @param isReachable - true for the connected trusted nodes. Requests are not forwarded to a node of another
  *   datacenter, because that node decides for itself who may read from it
+ * @param getsPrivate - false for a node on whose behalf only public blocks are requested
  */
 export function relayBlocks(
   rpc: RpcEndpoint,
   isReachable: (node: string) => boolean,
-  uplink: Pick<Uplink, 'admit'>
+  uplink: Pick<Uplink, 'admit'>,
+  getsPrivate: (peer: string) => boolean = () => true
 ): void {
   const transfers = new Semaphore(TRANSFERS)
   const calls = new Map<string, { readonly has: Semaphore; readonly get: Semaphore }>()
@@ -80,7 +90,9 @@ export function relayBlocks(
     using held = new DisposableStack()
     held.defer(await callsOf(node).get.acquire())
     held.defer(await transfers.acquire())
-    const messages = rpc.stream(node, 'get', encodeCids(cids), { signal, timeoutMs: IDLE_MS })
+    // The target sees only the relay, so the relay must state what the asking node may get.
+    const asked = getsPrivate(peer) ? cids : publicOnly(cids)
+    const messages = rpc.stream(node, 'get', encodeCids(asked), { signal, timeoutMs: IDLE_MS })
     held.defer(() => void messages.return())
     for await (const message of messages) {
       // If the receiver stops reading, its slots are released after a timeout, so that it does not block other
@@ -94,6 +106,11 @@ export function relayBlocks(
       }
     }
   })
+}
+
+function publicOnly(request: readonly CID[]): CID[] {
+  const { cids, ...terms } = decodeGet(encodeCids(request))
+  return withTerms({ ...terms, onlyPublic: true }, cids)
 }
 
 /**

@@ -30,17 +30,19 @@ export type AnswerGet = (peer: string, request: Uint8Array, signal: AbortSignal)
  * Registers the handlers for the calls `get` and `has`.
  *
  * @param deniedTo - returns the deny list that applies to a requesting node. Denied blocks are reported as missing.
+ * @param getsPrivate - false for a node to which private blocks are reported as missing
  * @returns the handler for `get`, so that it can also answer requests on direct connections, which bypass libp2p
  */
 export function serveBlocks(
   rpc: RpcEndpoint,
   blocks: Pick<ServedBlocks, 'find' | 'readAll'>,
   deniedTo: (peer: string) => DenyList,
-  uplink: Pick<Uplink, 'admit' | 'messageBytes'>
+  uplink: Pick<Uplink, 'admit' | 'messageBytes'>,
+  getsPrivate: (peer: string) => boolean = () => true
 ): AnswerGet {
   const isAllowed = (peer: string, cid: CID): boolean => deniedTo(peer).block(cid) === 'allowed'
   const find = (peer: string, cid: CID, onlyPublic?: boolean): ServedBlock =>
-    isAllowed(peer, cid) ? blocks.find(cid, onlyPublic) : { cid }
+    isAllowed(peer, cid) ? blocks.find(cid, onlyPublic || !getsPrivate(peer)) : { cid }
 
   const get: AnswerGet = async function* (peer, request, signal) {
     const plan = new AnswerPlan(request, (cid, onlyPublic) => find(peer, cid, onlyPublic))

@@ -195,8 +195,12 @@ export class Network {
     const probe = (node: string, signal: AbortSignal): Promise<unknown> =>
       Promise.all([this.#direct.probe(node), this.#rpc.ping(node, signal)])
     this.#uplink = new Uplink(probe, components.sendLimit)
-    this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo, this.#uplink))
-    relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node), this.#uplink)
+    const getsPrivate = (node: string): boolean => swarm.getsPrivate(node)
+    this.#direct = this.#createDirect(
+      forDirect,
+      serveBlocks(this.#rpc, components.served, deniedTo, this.#uplink, getsPrivate)
+    )
+    relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node), this.#uplink, getsPrivate)
     this.#requests = new BlockRequests(this.#rpc, this.#direct)
     const pull: BlockRequests['getAll'] = (node, ...rest) => this.#requests.getAll(this.#ifSource(node), ...rest)
     this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node), pull)
@@ -209,6 +213,7 @@ export class Network {
       sources: () => swarm.connectedSources(),
       relays: () => swarm.connectedRelays(),
       isTrusted: (node) => swarm.isTrusted(node),
+      getsPrivate,
       unreached: () => swarm.unreachedTrusted(),
       peers: () => (isPublic ? this.peers() : swarm.connectedSources()),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes),
@@ -519,10 +524,13 @@ export class Network {
   }
 
   /**
-   * Creates the pusher that sends the blocks of an upload to `nodes`. Nodes that are not connected sources are skipped.
+   * Creates the pusher that sends the blocks of an upload to `nodes`. Nodes that are not connected sources are skipped,
+   * and so are the nodes that may not get the blocks.
    */
-  pushTo(nodes: readonly string[], uploadId: number, usesReserve?: boolean): BlockPusher {
-    const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
+  pushTo(nodes: readonly string[], uploadId: number, usesReserve?: boolean, isPublic?: boolean): BlockPusher {
+    const connected = this.#swarm
+      .connectedSources()
+      .filter((node) => nodes.includes(node) && (isPublic === true || this.#swarm.getsPrivate(node)))
     const parts = { rpc: this.#rpc, direct: this.#direct, uplink: this.#uplink, held: this.#heldForPeers }
     const isTrusted = (node: string): boolean => this.#swarm.isTrusted(node)
     return new BlockPusher({ ...parts, ...this.#components, isTrusted }, uploadId, connected, usesReserve)

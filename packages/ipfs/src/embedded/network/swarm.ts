@@ -47,6 +47,7 @@ export class Swarm {
   #sources: ReadonlySet<string> = new Set()
   #remotes: ReadonlySet<string> = new Set()
   #readers: ReadonlySet<string> = new Set()
+  #onlyPublic: ReadonlySet<string> = new Set()
   #roles = ONLY_TRUSTED
 
   constructor(libp2p: Libp2p, logger: Logger) {
@@ -97,6 +98,11 @@ export class Swarm {
    */
   getsDeniedBlocks(peer: string): boolean {
     return this.isTrusted(peer) || this.#roles.unfilteredReaders?.includes(peer) === true
+  }
+
+  /** Whether a node that may read blocks also gets the private ones. */
+  getsPrivate(peer: string): boolean {
+    return !this.#onlyPublic.has(peer)
   }
 
   /** Whether a node is a source, a reader or a bootstrap node. */
@@ -150,6 +156,7 @@ export class Swarm {
     this.#roles = roles
     this.#remotes = new Set(roles.remotes)
     this.#readers = new Set(roles.readers)
+    this.#onlyPublic = new Set(roles.onlyPublic)
     const wanted = new Map<string, Multiaddr[]>()
     addByPeer(wanted, sources, this.#libp2p.peerId.toString(), this.#logger)
     this.#sources = new Set(wanted.keys())

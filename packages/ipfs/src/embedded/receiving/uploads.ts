@@ -41,7 +41,7 @@ export interface UploadsComponents {
   readonly blocks: BlockStore
   readonly writer: BlockWriter
   readonly receipts: Receipts
-  readonly pushTo: (nodes: readonly string[], uploadId: number, usesReserve: boolean) => BlockPusher
+  readonly pushTo: (nodes: readonly string[], uploadId: number, usesReserve: boolean, isPublic?: boolean) => BlockPusher
   readonly publicity: Publicity
 }
 
@@ -69,7 +69,7 @@ export class Uploads {
     const { blocks, pushTo, publicity } = this.#parts
     const usesReserve = whenFull === 'reserve'
     const receipt = this.receipts.open()
-    const pusher = pushTo(copyTo.nodes, uploadId, usesReserve)
+    const pusher = pushTo(copyTo.nodes, uploadId, usesReserve, isPublic)
     this.#uploads.set(uploadId, { receipt, pusher })
     if (isPublic === true) publicity.uploads.add(receipt)
     let since = blocks.mark

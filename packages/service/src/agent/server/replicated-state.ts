@@ -143,7 +143,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
-  const checks = createClientChecks({ rpc: network.rpc, raft, records: state.peerRecords, readiness }, id)
+  const checks = createClientChecks({ rpc: network.rpc, raft, records: state.peerRecords, readiness, state }, id)
   const common = { ...core, members, servers, pins }
   const running = parts.move()
   return {

@@ -8,7 +8,7 @@
  */
 
 import { Wakeup } from '@quorate/base'
-import { ApiError, type ClusterEvent, type EventsQuery } from '@quorate/client/api'
+import { ApiError, type ClusterEvent, type EventsQuery, isPrivate } from '@quorate/client/api'
 import { isShownCid } from '@quorate/http'
 import type { ClusterEvents, FollowedEvents, FollowPins, SentEvent } from '@quorate/ports'
 import { isOwnersContent, withoutCids } from '@quorate/rules'
@@ -91,7 +91,7 @@ export class EventHub implements ClusterEvents {
   async *#read(
     log: EventLog,
     watch: ClusterWatch,
-    { types, after, withHidden, isBelowAdmin }: FollowedEvents,
+    { types, after, withHidden, isBelowAdmin, onlyPublic }: FollowedEvents,
     signal: AbortSignal
   ): AsyncGenerator<readonly SentEvent[]> {
     const isWanted = ({ type }: Pick<SentEvent, 'type'>): boolean =>
@@ -120,6 +120,7 @@ export class EventHub implements ClusterEvents {
         const { hidden, index, isLast } = logged
         let event = hidden === undefined || withHidden === true ? logged.event : hidden.instead
         if (event === undefined || !isWanted(event) || (isBelowAdmin === true && isForAdmins(event))) continue
+        if (onlyPublic === true && event.type === 'pin' && isPrivate(event.pin)) continue
         // The public pin of an owner has no name, and its successor may be private.
         if (isBelowAdmin === true && event.type === 'unpin' && event.name === '' && event.successor !== undefined) {
           const { successor, ...alone } = event

@@ -48,7 +48,8 @@ export function readPayload<M extends RpcMethod, Part extends 'request' | 'respo
   method: M,
   part: Part,
   bytes: Uint8Array,
-  from: string
+  from: string,
+  onDecoded?: (unchecked: unknown) => void
 ): Part extends 'request' ? RpcRequest<M> : RpcResponse<M> {
   let value: unknown
   try {
@@ -57,6 +58,7 @@ export function readPayload<M extends RpcMethod, Part extends 'request' | 'respo
     const message = `Peer ${from} sent a ${part} of ${method.name} that is not CBOR: ${errorMessage(error)}`
     throw new MalformedRpcError(message, { cause: error })
   }
+  onDecoded?.(value)
   const checked = method[part].safeParse(value)
   if (!checked.success) {
     throw new MalformedRpcError(`Peer ${from} sent a malformed ${part} of ${method.name}: ${firstFault(checked.error)}`)

@@ -4,13 +4,15 @@
  */
 
 import type { Libp2p } from '@libp2p/interface'
-import { threadTurns } from '@quorate/base'
-import { ApiError } from '@quorate/client/api'
+import { errorCode, threadTurns } from '@quorate/base'
+import { ApiError, disclosesAll } from '@quorate/client/api'
 import { createRpc, type RpcEndpoint, RpcRefusedError } from '@quorate/wire'
-import { withPeerName } from '../peer-names.ts'
+import { FeatureOffError } from '../../state/feature-levels.ts'
+import { nameOfPeer, withPeerName } from '../peer-names.ts'
 import { CALLS_FROM, CALLS_TO, type PeerLimit } from './allow-lists.ts'
 import { type CallOptions, indexMethods, type MethodGroups, type TrustLevel } from './method.ts'
 import { type RpcRequest, type RpcResponse, rpcMethods, type StreamMethod, type UnaryMethod } from './methods.ts'
+import { isUnmarked, marked, NEW_CALLS, pinsAskedIn, readableByOld } from './old-callers.ts'
 import { PassOn } from './pass-on.ts'
 import { readPayload, writePayload } from './payloads.ts'
 import { nothing } from './schemas.ts'
@@ -29,6 +31,8 @@ export interface CallContext {
   /** The authenticated ID of the calling peer. */
   readonly peer: string
   readonly signal: AbortSignal
+  /** For 0.26.0: true if the calling peer runs that release. */
+  readonly isOld?: boolean
 }
 
 /**
@@ -60,6 +64,14 @@ export interface PeerRpcInit {
   readonly limitOf?: (peer: string) => PeerLimit | undefined
   /** Returns why no calls may go to or come from a peer. `Peer.info` is exempt. @default no peer is refused */
   readonly refusalOf?: (peer: string) => string | undefined
+}
+
+function readRequest<M extends UnaryMethod | StreamMethod>(method: M, bytes: Uint8Array, peer: string) {
+  let isOld = false
+  const request = readPayload(method, 'request', bytes, peer, (unchecked) => {
+    isOld = isUnmarked(unchecked)
+  })
+  return { request, isOld }
 }
 
 export class PeerRpc {
@@ -110,8 +122,9 @@ export class PeerRpc {
   handle<M extends UnaryMethod>(method: M, handler: Handler<M>): void {
     this.#endpoint.handle(method.name, async (bytes, { peer, signal }) => {
       this.#assertAccepted(peer, method)
-      const answer = await handler(readPayload(method, 'request', bytes, peer), { peer, signal })
-      return writePayload(method.response === nothing ? null : answer)
+      const { request, isOld } = readRequest(method, bytes, peer)
+      const answer = await handler(request, { peer, signal, isOld })
+      return writePayload(method.response === nothing ? null : isOld ? readableByOld(method, answer) : answer)
     })
   }
 
@@ -128,12 +141,13 @@ export class PeerRpc {
   ): void {
     this.#endpoint.handle(method.name, async (bytes, { peer, signal }) => {
       this.#assertAccepted(peer, method)
-      const rows = handler(readPayload(method, 'request', bytes, peer), { peer, signal })
+      const { request, isOld } = readRequest(method, bytes, peer)
+      const rows = handler(request, { peer, signal, isOld })
       return (async function* () {
         let frame: Uint8Array[] = []
         let bytes = 0
         for await (const row of rows) {
-          const encoded = writePayload(row)
+          const encoded = writePayload(isOld ? readableByOld(method, row) : row)
           frame.push(encoded)
           bytes += encoded.length
           if (bytes < frameBytes) continue
@@ -158,10 +172,14 @@ export class PeerRpc {
     request: RpcRequest<M>,
     options: CallOptions = {}
   ): Promise<RpcResponse<M>> {
+    if (pinsAskedIn(method, request).some((asked) => asked.options.private === true))
+      await this.#requirePrivacy(peer, options)
     try {
-      const answer = await this.#routeTo(peer, method).call(peer, method.name, writePayload(request), options)
+      const answer = await this.#routeTo(peer, method).call(peer, method.name, writePayload(marked(request)), options)
       return this.#read(method, answer, peer)
     } catch (error) {
+      if (NEW_CALLS.has(method.name) && errorCode(error) === 'forbidden' && (await this.#isOld(peer, options)))
+        throw new RpcRefusedError('unknown-method', peer, `There is no method ${method.name}`)
       throw withPeerName(error, peer)
     }
   }
@@ -174,12 +192,32 @@ export class PeerRpc {
     options: CallOptions = {}
   ): AsyncIterable<RpcResponse<M>[number]> {
     try {
-      for await (const frame of this.#routeTo(peer, method).stream(peer, method.name, writePayload(request), options)) {
+      for await (const frame of this.#routeTo(peer, method).stream(
+        peer,
+        method.name,
+        writePayload(marked(request)),
+        options
+      )) {
         yield* this.#read(method, frame, peer) as RpcResponse<M>[number][]
       }
     } catch (error) {
       throw withPeerName(error, peer)
     }
+  }
+
+  #isOld(peer: string, options: CallOptions): Promise<boolean> {
+    return this.call(peer, rpcMethods.peer.info, null, options).then(
+      ({ version }) => disclosesAll(version),
+      () => false
+    )
+  }
+
+  /** For 0.26.0: it would make the pin public. It is recognized by a call that it lacks. */
+  async #requirePrivacy(server: string, options: CallOptions): Promise<void> {
+    await this.call(server, rpcMethods.ipfs.visibility, { cids: [] }, options).catch((cause: unknown) => {
+      if (errorCode(cause) !== 'unknown-method') throw cause
+      throw new FeatureOffError(`a pin cannot be private until ${nameOfPeer(server)} is upgraded`, { cause })
+    })
   }
 
   #read<M extends UnaryMethod | StreamMethod>(method: M, bytes: Uint8Array, peer: string): RpcResponse<M> {

@@ -16,7 +16,9 @@ const schema = z.object({
   /** The addresses of each member's IPFS node, keyed by the peer ID of the member. */
   members: z.record(z.string(), z.array(z.string()).readonly()),
   /** The IDs of the IPFS nodes in other datacenters that may read content from this peer. */
-  readers: z.array(z.string()).readonly().optional()
+  readers: z.array(z.string()).readonly().optional(),
+  /** The members that get no private content. */
+  barred: z.array(z.string()).readonly().optional()
 })
 
 export type KnownNodes = z.infer<typeof schema>

@@ -12,6 +12,7 @@ import type { IpfsId, MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { IpfsConnector, SwarmRoles } from '@quorate/ipfs'
 import type { Members } from '@quorate/ports'
 import { KnownNodesFile } from './known-nodes.ts'
+import { ONLY_PUBLIC } from './remote-metrics.ts'
 
 /**
  * The minimum time between two updates of the connections. It batches the many address changes that occur when a
@@ -72,6 +73,8 @@ export class SwarmPeering {
   #ids: readonly PeerIdString[] = []
   #servers: readonly PeerIdString[] = []
   #isComplete = false
+  /** The members that get no private content. */
+  #barred: readonly PeerIdString[] = []
   /** The file with the known nodes. Undefined until it has been read. */
   #file: KnownNodesFile | undefined
   #comparing: Disposable | undefined
@@ -131,6 +134,7 @@ export class SwarmPeering {
       this.#remembered.add(peer)
     }
     this.#readers ??= known?.readers
+    this.#barred = known?.barred ?? []
     this.#comparing = everyBeat(MEMBERS_INTERVAL_MS, () => this.#compare(membership))
     this.#compare(membership)
     this.#connectSoon()
@@ -162,7 +166,7 @@ export class SwarmPeering {
 
   /** Returns the IDs of the IPFS nodes in other datacenters that may read content from this peer. */
   readers(): readonly PeerIdString[] {
-    return this.#readers ?? []
+    return this.#readers?.filter((node) => !node.startsWith(ONLY_PUBLIC)) ?? []
   }
 
   /**
@@ -210,11 +214,33 @@ export class SwarmPeering {
     )
     for (const peer of removed) if (!this.#addresses.delete(peer)) this.#storing.delete(peer)
     const isComplete = hasLeader && ids.every((peer) => peer === id || this.addressesOf(peer).length > 0)
-    const isChanged = removed.length > 0 || isComplete !== this.#isComplete || servers.join() !== this.#servers.join()
+    const isChanged =
+      this.#barredNow().join() !== this.#barred.join() ||
+      removed.length > 0 ||
+      isComplete !== this.#isComplete ||
+      servers.join() !== this.#servers.join()
     this.#ids = ids
     this.#servers = servers
     this.#isComplete = isComplete
     if (isChanged) this.#connectSoon()
+  }
+
+  /** A client that has not reached a server yet knows the other members only from the previous run. */
+  #barredNow(): readonly PeerIdString[] {
+    const members = this.#membership?.members.list() ?? []
+    const isKnown = (peer: PeerIdString): boolean => members.some(({ id, node }) => id === peer && node !== undefined)
+    const remembered = this.#barred.filter((peer) => this.#addresses.has(peer) && !isKnown(peer))
+    return [...new Set([...remembered, ...members.flatMap(({ id, noPrivate }) => (noPrivate ? id : []))])].sort()
+  }
+
+  /** A storing member could name the node of another member as its own, which must not lose its rights by that. */
+  #onlyPublic(storing: ReadonlySet<PeerIdString>): readonly PeerIdString[] {
+    const ofMember = (peer: PeerIdString): PeerIdString[] =>
+      this.addressesOf(peer)
+        .map(nodeIn)
+        .filter((node) => this.#addresses.has(peer) || storing.has(node))
+    const far = (this.#readers ?? []).flatMap((node) => (node.startsWith(ONLY_PUBLIC) ? node.slice(1) : []))
+    return [...new Set([...this.#barred.flatMap(ofMember), ...far])]
   }
 
   #remoteNodes(): readonly PeerIdString[] {
@@ -233,12 +259,14 @@ export class SwarmPeering {
 
   #roles(): SwarmRoles {
     const storing = new Set(this.#storingAddresses().map(nodeIn))
+    const onlyPublic = this.#onlyPublic(storing)
     const servers = this.#servers.flatMap((peer) => this.nodeOf(peer) ?? [])
     return {
       relays: servers,
       remotes: [...this.#remoteNodes(), ...storing],
       readers: [...this.readers(), ...storing],
       ...(storing.size > 0 && { unfilteredReaders: [...storing] }),
+      ...(onlyPublic.length > 0 && { onlyPublic }),
       isComplete: this.#isComplete
     }
   }
@@ -258,7 +286,9 @@ export class SwarmPeering {
   async connectNow(): Promise<void> {
     if (this.#stopping.signal.aborted) return
     this.#connectedMs = performance.now()
-    void this.#file?.write({ members: Object.fromEntries(this.#addresses), readers: this.#readers })
+    this.#barred = this.#barredNow()
+    const barred = this.#barred.length > 0 ? this.#barred : undefined
+    void this.#file?.write({ members: Object.fromEntries(this.#addresses), readers: this.#readers, barred })
     try {
       const addresses = [...[...this.#addresses.values()].flat(), ...this.#storingAddresses(), ...this.#far]
       await this.#parts.connector.connectSwarm(addresses, { signal: this.#stopping.signal, roles: this.#roles() })

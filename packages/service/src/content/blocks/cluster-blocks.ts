@@ -18,6 +18,7 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
+import { barredIn } from '../../pins/holders.ts'
 import { type Found, LocalBlocks, type LocalNode } from './local-blocks.ts'
 import { firstEvent, MemberRequest, type Wanted } from './member-request.ts'
 import { type ReadPolicy, readPolicies } from './read-policies.ts'
@@ -120,9 +121,11 @@ export class ClusterBlocks implements BlockReader {
     }
     const forMembers = new LocalBlocks(components.connector, MEMBERS_READ_AHEAD / 2)
     const forGateways = new LocalBlocks(components.connector, MEMBERS_READ_AHEAD / 2, true)
-    components.rpc.handleStream(rpcMethods.ipfs.blocks, (request, { signal }) => {
+    components.rpc.handleStream(rpcMethods.ipfs.blocks, (request, { peer, signal }) => {
       const cids = request.cids.map((bytes) => CID.decode(bytes))
-      return (request.onlyPublic === true ? forGateways : forMembers).read(cids, true, signal)
+      // A peer with Kubo gets private blocks for its callers, because its block reader stores nothing.
+      const isBarred = (barredIn(components.members).get(peer) ?? 'kubo') !== 'kubo'
+      return (request.onlyPublic === true || isBarred ? forGateways : forMembers).read(cids, true, signal)
     })
   }
 
@@ -257,9 +260,11 @@ export class ClusterBlocks implements BlockReader {
    */
   #order(): readonly Member[] {
     const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
-    const rank = ({ id, status }: Member): number => {
+    const rank = ({ id, status, noPrivate }: Member): number => {
       if (id === this.#self) return ownRank
       if (this.#absences.has(id) || status !== 'alive') return 4
+      // A member that gets no private content should not learn its CIDs either.
+      if (noPrivate !== undefined && noPrivate !== 'kubo') return 3.5
       if (this.#slow.has(id)) return 3
       return id === this.#lastSource ? 1 : 2
     }

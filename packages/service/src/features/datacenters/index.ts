@@ -4,6 +4,7 @@
  * there. `mirrors/` copies the pins of another datacenter to this one.
  */
 
+import { disclosesAll } from '@quorate/client/api'
 import type { MirrorsApi } from '@quorate/ports'
 import { guardWrites } from '../../api/operations/guard-writes.ts'
 import { relay } from '../../client-role/relay.ts'
@@ -35,6 +36,11 @@ export const datacenters = {
     const remoteNodes = new RemoteIpfsNodes({
       ...server,
       mayRead: (datacenter) => roleOfDatacenter(cluster.wan, datacenter) !== undefined,
+      getsOnlyPublic: (name) =>
+        server.state.policy() !== undefined &&
+        server.datacenters
+          .members()
+          .some(({ datacenter, build, status }) => datacenter === name && status !== 'left' && disclosesAll(build)),
       known: peer.swarm
     })
     return {

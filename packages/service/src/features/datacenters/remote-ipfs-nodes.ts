@@ -13,7 +13,7 @@ import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { HttpDatacenters, Informer } from '@quorate/ports'
 import * as z from 'zod'
 import { measured } from '../../cluster/monitor/informers/measured.ts'
-import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../../cluster/swarm/remote-metrics.ts'
+import { ONLY_PUBLIC, REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../../cluster/swarm/remote-metrics.ts'
 
 const METRIC_TTL_MS = 10_000
 
@@ -46,6 +46,8 @@ export interface RemoteIpfsNodesComponents {
   readonly isLeader: () => boolean
   /** Returns whether the named datacenter may read from this one. */
   readonly mayRead: (datacenter: string) => boolean
+  /** For 0.26.0: whether the nodes of the named datacenter get only public blocks. @default false */
+  readonly getsOnlyPublic?: (datacenter: string) => boolean
   /**
    * The IDs of the IPFS nodes that this server knows: the nodes of its own cluster, and the remote nodes that may read
    * from it.
@@ -137,7 +139,11 @@ export class RemoteIpfsNodes {
         if (this.#found === undefined) return []
         const addresses = [...this.#found.values()].flatMap(({ nodes }) => nodes.slice(0, MAX_NODES).flat())
         const permitted = [...this.#found].filter(([name]) => this.#parts.mayRead(name))
-        const readers = permitted.flatMap(([, found]) => found.ids.slice(0, MAX_READERS / permitted.length))
+        const readers = permitted.flatMap(([name, { ids }]) => {
+          const most = MAX_READERS / permitted.length
+          if (this.#parts.getsOnlyPublic?.(name) !== true) return ids.slice(0, most)
+          return ids.slice(0, most / 2).flatMap((id) => [id, ONLY_PUBLIC + id])
+        })
         // An empty list is published too, because it revokes the permissions that the members still remember.
         const hasReaders = this.#found.size > 0 || this.#parts.known.readers().length > 0
         return [

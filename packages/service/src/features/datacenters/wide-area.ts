@@ -18,6 +18,7 @@ import type { QuorateClient } from '@quorate/client'
 import {
   ApiError,
   type DatacenterInfo,
+  disclosesAll,
   type GroupMember,
   type JoinOutcome,
   type PeerIdString,
@@ -409,7 +410,9 @@ export class WideArea implements HttpDatacenters {
         new ApiError('not-ready', `this server of datacenter '${this.local}' is starting, or does not serve this API`)
       )
     } else {
-      rememberSender(request, { name, role: roleOfPassedOn(request, role), datacenter, isMirror: !isPassedOn(request) })
+      const isMirror = !isPassedOn(request)
+      const onlyPublic = isMirror && disclosesAll(this.#member(peer)?.tags.build)
+      rememberSender(request, { name, role: roleOfPassedOn(request, role), datacenter, isMirror, onlyPublic })
       answer(request, response)
     }
   }

@@ -8,7 +8,7 @@ import * as z from 'zod'
 import { after, index } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { list, value } from '../../cluster/rpc/relayed.ts'
-import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
+import { cid, count, encoded, MAX_CIDS, nothing, peerId } from '../../cluster/rpc/schemas.ts'
 import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
 import { LOCK_LIMITS } from './lock-table.ts'
@@ -27,7 +27,13 @@ const record = z.object({
   keepMs: count,
   isPublic: z.boolean().optional()
 })
-const placement = z.object({ holders: peers, minimum: count, isPublic: z.boolean().optional() })
+const placement = z.object({
+  holders: peers,
+  minimum: count,
+  isPublic: z.boolean().optional(),
+  /** Set by `plan` for a private tree, once the cluster keeps such trees out of Kubo. */
+  isWithheld: z.boolean().optional()
+})
 /** Describes a part of a sync or publish. See `TreeUploadOptions` and `TreeUpload.keep`. */
 const part = z.object({
   spareBytes: count,
@@ -95,7 +101,7 @@ const locks = z.array(lock).readonly()
 export const treeReads = {
   read: value('Trees.read', 'read a tree', [{ tree }, { isLinearizable: z.boolean() }], { after }, { record, index }),
   list: list('Trees.list', 'list the trees', [], { after }, record),
-  plan: value('Trees.plan', 'choose holders', [{ tree }], { after }, placement),
+  plan: value('Trees.plan', 'choose holders', [{ tree }], { after, isPublic: z.boolean().optional() }, placement),
   locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], {}, { locks }),
   purged: value('Trees.purged', 'read a tree', [{ tree }], { after }, { purged })
 }
@@ -128,6 +134,16 @@ export const treeMethods = {
   /** Holders answer these two in `lost-files.ts`. `files` is JSON, for the reason given in `change.ts`. */
   incomplete: unary('Trees.incomplete', 'member', { root: cid, outer: cid.optional() }, { files: z.string() }),
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
+  /**
+   * Stores new blocks of a private tree for a leader with Kubo (`store-elsewhere.ts`). The only row comes when they are
+   * stored. They are protected from garbage collection until the caller ends the stream.
+   */
+  store: stream(
+    'Trees.store',
+    'server',
+    { blocks: z.array(z.object({ cid, bytes: encoded })).max(MAX_CIDS), placement, isRemoval: z.boolean() },
+    nothing
+  ),
   /** Every peer answers these two in `rollback.ts`. */
   versions: stream('Trees.versions', 'member', nothing, { lineage: z.string().max(64), cid, timestampMs: count }),
   leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string(), isUnrecorded: z.boolean() }),

@@ -11,7 +11,7 @@ import {
 import type { TreeCopies } from '@quorate/ports'
 import { NoRoomError } from '../../pins/allocation/allocate.ts'
 import { sizesAt } from '../../pins/copies/ask.ts'
-import { holdersIn } from '../../pins/holders.ts'
+import { barredIn, holdersIn, requirePrivateHolder } from '../../pins/holders.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
@@ -39,6 +39,8 @@ export interface HolderChoice {
   readonly placed?: readonly PeerIdString[]
   /** Peers that have just failed to make a copy. They are treated as if they were down. */
   readonly failed?: ReadonlySet<PeerIdString>
+  /** A removal from a private tree works even if too few members may hold that tree. */
+  readonly isRemoval?: boolean
 }
 
 export class TreeHolders {
@@ -71,8 +73,8 @@ export class TreeHolders {
     }
   }
 
-  #minimumOfAll(): number {
-    const counted = holdersIn(this.#parts.members).filter(({ storing }) => storing !== 'uncounted')
+  #minimumOfAll(holders = holdersIn(this.#parts.members)): number {
+    const counted = holders.filter(({ storing }) => storing !== 'uncounted')
     return Math.max(1, Math.min(COPIES_OF_EVERYWHERE, counted.length))
   }
 
@@ -88,21 +90,44 @@ export class TreeHolders {
     copies: TreeCopies,
     choice: HolderChoice
   ): Promise<Placement & { readonly from: readonly PeerIdString[] }> {
-    return { ...(await this.#choose(tree, copies, choice)), ...(tree.isPublic && { isPublic: true }) }
+    const { members } = this.#parts
+    if (tree.isPublic) return { ...(await this.#choose(tree, copies, choice)), isPublic: true }
+    const barred = barredIn(members)
+    if (barred.size === 0) return await this.#choose(tree, copies, choice)
+    const allowed = (peers: readonly PeerIdString[]) => peers.filter((peer) => !barred.has(peer))
+    try {
+      requirePrivateHolder(members)
+      const placement = await this.#choose(tree, copies, choice)
+      return { ...placement, holders: allowed(placement.holders) }
+    } catch (error) {
+      if (choice.isRemoval !== true || !(error instanceof NotEnoughAllocationsError)) throw error
+      // The members that should not have the tree keep it, because nobody can replace them.
+      const placement = await this.#choose(tree, copies, choice, 0)
+      const count = allowed(placement.holders).length
+      if (count === 0 && !placement.holders.some((peer) => barred.get(peer) === 'kubo')) throw error
+      return { ...placement, minimum: Math.min(placement.minimum, count || placement.holders.length) }
+    }
   }
 
+  /** @param least - the number of holders without which the choice fails */
   async #choose(
-    { current }: StoredTree,
+    { current, isPublic }: StoredTree,
     copies: TreeCopies,
-    { placed = [], failed }: HolderChoice
+    { placed = [], failed }: HolderChoice,
+    least = copies.replicationFactorMin
   ): Promise<Placement & { readonly from: readonly PeerIdString[] }> {
     const { state, members, allocate, isAlive } = this.#parts
     const existing = current && (await state.get(current.root))
     const from = existing?.allocations ?? []
-    const all = holdersIn(members)
-    if (isEverywhere(copies)) return { holders: all.map(({ id }) => id), minimum: this.#minimumOfAll(), from }
+    const all = holdersIn(members).filter(({ skipsPrivate }) => isPublic || skipsPrivate !== true)
+    if (isEverywhere(copies)) return { holders: all.map(({ id }) => id), minimum: this.#minimumOfAll(all), from }
     const minimum = copies.replicationFactorMin
-    const request = { pin: preparePin('', defaultPinOptions, undefined, copies, 0), existing, userAllocations: placed }
+    const pin = {
+      ...preparePin('', defaultPinOptions, undefined, copies, 0),
+      replicationFactorMin: least,
+      private: !isPublic
+    }
+    const request = { pin, existing, userAllocations: placed, wantedMin: minimum }
     let holders: readonly PeerIdString[]
     try {
       holders = allocate(request)
@@ -135,7 +160,8 @@ export class TreeHolders {
   async measure(cid: CidString, { holders }: Placement, { signal }: Required<AbortOptions>): Promise<number> {
     const { members, connector, isAlive } = this.#parts
     const asked = members.list().filter(({ id, storing }) => holders.includes(id) && !storing && isAlive(id))
-    const endMs = performance.now() + (connector.embedded === undefined || asked.length === 0 ? 0 : SIZE_WAIT_MS)
+    const isQuick = connector.embedded !== undefined || asked.some(({ node }) => node === 'embedded')
+    const endMs = performance.now() + (isQuick && asked.length > 0 ? SIZE_WAIT_MS : 0)
     const backoff = new Backoff(2, 250)
     do {
       const bytes = await Promise.any(asked.map(({ id }) => this.#sizeAt(id, cid, signal))).catch(() => undefined)

@@ -19,7 +19,7 @@ import type { Feature, FeatureParts } from '../feature.ts'
 import { refuseExcess } from '../owners/index.ts'
 import { publishedCalls, treeMethods, treeReads, treeWrites } from './calls.ts'
 import { broughtBy } from './change.ts'
-import { awaitMinimum, leaseVersion, sendBlocks } from './copies.ts'
+import { awaitMinimum, leaseVersion } from './copies.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
@@ -33,6 +33,7 @@ import { remoteTrees } from './remote-trees.ts'
 import { restoresPublicly, restoreTree } from './restore-tree.ts'
 import { Rollbacks } from './rollback.ts'
 import { fileRoutes } from './routes.ts'
+import { answerStore, storeVersion } from './store-elsewhere.ts'
 import { TreeFiles } from './tree-files.ts'
 import { TreeSpace } from './tree-space.ts'
 import { Upkeep } from './upkeep.ts'
@@ -107,7 +108,7 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
     },
     lease: (version, to, call) => leaseVersion(peer, version, to, call),
-    store: (blocks, to, call) => sendBlocks(peer, connector, ReadableStream.from([blocks]), to, call),
+    store: (blocks, to, call) => storeVersion(peer, blocks, to, call),
     async logPurged({ id: tree, revision }, entries, call) {
       const purged = withPurged(await server.state.purgedFrom(tree), entries)
       await server.consensus.logTree({ kind: 'tree-purged', tree, revision, purged }, call)
@@ -129,6 +130,7 @@ function onEveryPeer(
     start() {
       register()
       rollbacks.answer()
+      answerStore(peer)
     },
     api: {
       files: new TreeFiles(parts, ''),

@@ -11,8 +11,8 @@ import type { ChangeRequest, Verdict } from './change.ts'
 export interface TreeLink {
   read(tree: string, isLinearizable: boolean, call: AbortOptions): Promise<TreeRecord>
   list(call: AbortOptions): Promise<readonly TreeRecord[]>
-  /** Returns the holders that the next version of the tree would get. */
-  plan(tree: string, call: AbortOptions): Promise<Placement>
+  /** Returns the holders that the next version of the tree would get, or with `isPublic` a public upload. */
+  plan(tree: string, call: AbortOptions & { readonly isPublic?: boolean | undefined }): Promise<Placement>
   claim(claim: TemporaryClaim, call: AbortOptions): Promise<Placement>
   /** Sets the retention period. */
   keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void>

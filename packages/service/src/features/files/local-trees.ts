@@ -11,6 +11,8 @@ import { clusterClock } from '@quorate/rules'
 import { answer } from '../../client-role/relay.ts'
 import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
+import type { CallContext } from '../../cluster/rpc/peer-rpc.ts'
+import { requirePrivateHolder } from '../../pins/holders.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { ownerClaimant, UPLOAD } from '../../state/pins/claims.ts'
 import { LINEAGE } from '../../state/pins/marks.ts'
@@ -37,7 +39,7 @@ import type { TreeQueue } from './queue.ts'
 const BARRIER_MS = 15_000
 
 export interface LocalTreesComponents
-  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'policy'>,
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'policy' | 'members'>,
     Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks' | 'privacySwitch'> {
   readonly holders: TreeHolders
   readonly queue: TreeQueue
@@ -58,8 +60,31 @@ export class LocalTrees implements TreeLink {
   answer(): void {
     const { rpc, checks } = this.#parts
     answerSearches(this.#parts)
-    answer({ ...treeReads, ...treeWrites }, this, checks)
-    rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
+    const handle: typeof checks.handle = (method, handler) =>
+      checks.handle(method, (request, context) => {
+        this.#refuseOldClient((request as { readonly tree?: string }).tree, context)
+        return handler(request, context)
+      })
+    answer({ ...treeReads, ...treeWrites }, this, { ...checks, handle })
+    rpc.handleStream(
+      methods.change,
+      (request, context) => {
+        this.#refuseOldClient(request.tree, context)
+        return this.#answerChange(request, context.signal)
+      },
+      0
+    )
+  }
+
+  /** For 0.26.0: it would store the blocks of a private tree, and give them to strangers. */
+  #refuseOldClient(tree: string | undefined, { isOld }: CallContext): void {
+    const { state } = this.#parts
+    if (isOld !== true || tree === undefined || state.policy() === undefined || treeIn(state.trees(), tree).isPublic)
+      return
+    throw new ApiError(
+      'bad-request',
+      'the tree is private, and this peer runs a release that gives every block to strangers. Upgrade it, or ask another peer. An admin can also make the tree public with `files public on`'
+    )
   }
 
   /**
@@ -117,11 +142,12 @@ export class LocalTrees implements TreeLink {
     }
   }
 
-  async plan(tree: string): Promise<Placement> {
-    const { state, holders } = this.#parts
-    const stored = treeIn(state.trees(), tree)
+  async plan(tree: string, call: Parameters<TreeLink['plan']>[1]): Promise<Placement> {
+    const { state, holders, privacySwitch } = this.#parts
+    const hasPrivacy = await privacySwitch.tryOn(call)
+    const stored = { ...treeIn(state.trees(), tree), ...(call.isPublic === true && { isPublic: true as const }) }
     const { holders: peers, minimum } = await holders.place(stored, holders.copiesOf(stored), {})
-    return { holders: peers, minimum, ...(stored.isPublic && { isPublic: true }) }
+    return { holders: peers, minimum, ...(stored.isPublic ? { isPublic: true } : hasPrivacy && { isWithheld: true }) }
   }
 
   async claim(asked: TemporaryClaim, call: AbortOptions): Promise<Placement> {
@@ -170,8 +196,9 @@ export class LocalTrees implements TreeLink {
   }
 
   async setPublic(tree: string, isPublic: boolean, call: AbortOptions): Promise<void> {
-    const { consensus, privacySwitch } = this.#parts
+    const { consensus, privacySwitch, state, members } = this.#parts
     await privacySwitch.require('the privacy of a tree cannot be changed', call)
+    if (!isPublic && treeIn(state.trees(), tree).isPublic) requirePrivateHolder(members)
     await consensus.logTree({ kind: 'tree-public', tree, revision: 0, isPublic }, call)
   }
 

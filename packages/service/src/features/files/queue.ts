@@ -452,9 +452,9 @@ export class TreeQueue {
     space.refuseOversized(tree, changes, builtBytes)
     attempt.copies ??= holders.copiesOf(tree)
     const placed = changing.flatMap(({ change }) => change.placed ?? [])
-    const placement = await holders.place(tree, attempt.copies, { placed, failed })
-    attempt.placement = placement
     const isRemoval = changing.every(({ change }) => change.isRewrite === true || onlyRemoves(change))
+    const placement = await holders.place(tree, attempt.copies, { placed, failed, isRemoval })
+    attempt.placement = placement
     const version = { ...built, timestampMs: clusterClock.now() }
     // A full holder takes the blocks of a removal only from `store`.
     const mayLease = attempt.mayLease && !isRemoval && changes.every(({ from }) => from === undefined)

@@ -27,7 +27,7 @@ import type {
   TreeUploadOptions,
   TreeVersion
 } from '@quorate/ports'
-import { holdersOf } from '../../pins/holders.ts'
+import { holdersOf, notInKubo } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
@@ -153,9 +153,11 @@ export class TreeFiles implements FilesApi {
     const { replacedBytes = 0, isPart = false, name } = call
     const [tree, signal] = [this.#tree, signalOf(call)]
     this.#parts.refuseIfReadOnly()
-    const planned = await this.#parts.link.plan(tree, { signal })
+    const planned = await this.#parts.link.plan(tree, { signal, isPublic: name !== undefined })
     // The parts of a name's version are public, like the version.
     const placement = name === undefined ? planned : { ...planned, isPublic: true }
+    if (planned.isWithheld === true && this.#parts.connector.kubo !== undefined)
+      throw notInKubo('have an admin make the tree public with `files public on`')
     const send = (change: Change): Promise<Changed> => this.send(change, { signal })
     // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
     const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes
@@ -194,7 +196,7 @@ export class TreeFiles implements FilesApi {
       // Without its content, the change may still fit into a full queue.
       const changed = await this.send({ small, edits: after }, call).catch(fallbackOn('rate-limited'))
       // A write without an effect has stored nothing. It goes on, because writing a file again repairs its copies.
-      if (changed?.isCommitted) return versionOf(changed)
+      if (changed?.isCommitted || (changed && !(await this.#mayStore(call)))) return versionOf(changed)
     }
     using upload = await this.#upload(this.#owned, call)
     const format = await this.#formatOf(options, call)
@@ -206,6 +208,11 @@ export class TreeFiles implements FilesApi {
     await Promise.allSettled([putting, importing])
     const [, data] = await Promise.all([putting, importing])
     return await upload.commitImport([data.cid], [{ ...options, op: 'write', data }, ...after])
+  }
+
+  async #mayStore(call: AbortOptions): Promise<boolean> {
+    const { connector, link } = this.#parts
+    return connector.kubo === undefined || (await link.read(this.#tree, false, call)).isPublic === true
   }
 
   async #mayLeaderImport(call: AbortOptions): Promise<boolean> {

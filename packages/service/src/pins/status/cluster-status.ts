@@ -25,7 +25,7 @@ import type { CallOptions } from '../../cluster/rpc/method.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import type { StatusPage } from '../../cluster/rpc/schemas.ts'
-import { decodePin } from '../../state/pins/pin-codec.ts'
+import { decodePin, withoutPrivacyBits } from '../../state/pins/pin-codec.ts'
 import { reportedStatus } from '../copies/ask.ts'
 import { CopySurvey } from '../copies/copy-survey.ts'
 import { holdersIn, memberIn } from '../holders.ts'
@@ -423,8 +423,8 @@ export class ClusterStatus {
     // would fill slowly, and the requester treats a long silence as a failure.
     rpc.handleStream(
       rpcMethods.tracker.statusPages,
-      ({ filter, ...asked }, { signal }) =>
-        packed(this.#copiesHere({ ...asked, filter: filter && new Set(filter) }, { signal })),
+      ({ filter, ...asked }, { signal, isOld }) =>
+        packed(this.#copiesHere({ ...asked, filter: filter && new Set(filter) }, { signal }), isOld),
       0
     )
     rpc.handleStream(rpcMethods.tracker.recoverAll, (_request, { signal }) => tracker.recoverAll({ signal }))
@@ -438,6 +438,12 @@ async function* oneByOne(infos: AsyncIterable<PinInfo>): AsyncGenerator<CopyPage
   for await (const info of infos) yield { copies: [listedCopyOf(info)] }
 }
 
-async function* packed(pages: AsyncIterable<CopyPage>): AsyncGenerator<StatusPage> {
-  for await (const page of pages) yield packPage(page)
+/** For 0.26.0: it cannot decode a record with privacy bits, and is not told of the pins that they mark as private. */
+const forOld = (copy: CopyPage['copies'][number]): CopyPage['copies'] => {
+  if (copy.record === undefined) return [copy]
+  return decodePin(copy.record).pin.private === true ? [] : [{ ...copy, record: withoutPrivacyBits(copy.record) }]
+}
+
+async function* packed(pages: AsyncIterable<CopyPage>, isOld = false): AsyncGenerator<StatusPage> {
+  for await (const page of pages) yield packPage(isOld ? { ...page, copies: page.copies.flatMap(forOld) } : page)
 }

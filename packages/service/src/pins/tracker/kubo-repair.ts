@@ -36,7 +36,9 @@ export function createKuboRepair(connector: IpfsConnector): KuboRepair {
     if (connector.embedded !== undefined) return
     let blocks = 0
     const visit = async (block: CID, visitSignal: AbortSignal): Promise<Uint8Array> => {
-      const bytes = inlineBytes(block) ?? (await connector.getBlock(block.toString(), { signal: visitSignal }))
+      const bytes =
+        inlineBytes(block) ??
+        (await connector.getBlock(block.toString(), { signal: visitSignal, privacy: 'published' }))
       if (inlineBytes(block) === undefined && !matchesCid(block, bytes)) {
         if (damaged.size >= MAX_REMEMBERED) damaged.clear()
         damaged.set(cid, block)

@@ -11,7 +11,7 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import { contentAt } from '../copies/ask.ts'
-import { holdersIn, memberIn } from '../holders.ts'
+import { hidesPrivate, holdersIn, maySee, memberIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 
 /**
@@ -58,10 +58,13 @@ export class KeptContent {
    */
   finder(call: AbortOptions): (pins: readonly Pin[]) => Promise<readonly FoundContent[]> {
     const silent = new Set<PeerIdString>()
-    const ask = async ({ id, status }: Member, pins: readonly Pin[]): Promise<readonly ContentState[]> => {
+    const ask = async (member: Member, pins: readonly Pin[]): Promise<readonly (ContentState | undefined)[]> => {
+      const { id, status } = member
       if (pins.length === 0 || status !== 'alive' || silent.has(id)) return []
       try {
-        return await contentAt(this.#parts, id, pins, call)
+        const isShown = (pin: Pin): boolean => !hidesPrivate(member) || maySee(pin, id)
+        const states = (await contentAt(this.#parts, id, pins.filter(isShown), call)).values()
+        return pins.map((pin) => (isShown(pin) ? states.next().value : undefined))
       } catch {
         call.signal?.throwIfAborted()
         silent.add(id)

@@ -43,6 +43,13 @@ export function privacyBits(pin: Pin): number {
   return (pin.private === false && isPrivateByDefault(pin) ? PUBLIC : 0) | (pin.isRemoved === true ? REMOVED : 0)
 }
 
+/** For 0.26.0: returns a record that it can decode. */
+export function withoutPrivacyBits(record: Uint8Array): Uint8Array {
+  const copy = Uint8Array.from(record)
+  copy[1] = record[1]! & (PROTECTED | TYPE_BITS)
+  return copy
+}
+
 /** @throws {MalformedError} if `privacyBits` cannot have returned the bits */
 export function privacyOfBits(bits: number): Pick<Pin, 'private' | 'isForeign' | 'isRemoved'> {
   if (bits === 0) return {}

@@ -18,6 +18,7 @@ export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
         ...query,
         after: lastSeen(request) ?? query.after,
         withHidden: sender?.isMirror,
+        onlyPublic: sender?.onlyPublic,
         isBelowAdmin: !seesAllCids(sender)
       },
       signal,

@@ -4,7 +4,16 @@
  */
 
 import { slicesOf } from '@quorate/base'
-import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader } from '@quorate/client/api'
+import {
+  type CidString,
+  type GlobalPinInfo,
+  isPrivate,
+  type Pin,
+  PinNotFoundError,
+  type PinOptions,
+  routes,
+  staleHeader
+} from '@quorate/client/api'
 import {
   type Call,
   type DeniedPathsComponents,
@@ -28,13 +37,14 @@ type Pinning = (pins: PinsApi, call: WarnOptions) => Promise<Pin>
 export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
   server.stream(routes.allocations, ({ query, sender, signal }) =>
-    ofTypes(pins(sender).allocations(query.consistency, { signal, withHidden: sender?.isMirror }), query.filter)
+    ofTypes(pins(sender).allocations(query.consistency, { signal, withHidden: sender?.isMirror }), query.filter, sender)
   )
   server.object(routes.allocation, async ({ params, query, sender, signal, setHeader }) => {
     const { pin, stale } = await pins(sender).allocation(params.cid, query.consistency, {
       signal,
       withHidden: sender?.isMirror
     })
+    if (!maySee(sender, pin)) throw new PinNotFoundError()
     if (stale) setHeader(staleHeader, 'true')
     return pin
   })
@@ -80,8 +90,14 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
   server.stream(routes.recoverAll, ({ query, sender, signal }) => pins(sender).recoverAll(query, { signal }))
 }
 
-async function* ofTypes(pins: AsyncIterable<Pin>, types: ReadonlySet<Pin['type']> | undefined): AsyncIterable<Pin> {
-  for await (const pin of pins) if (types === undefined || types.has(pin.type)) yield pin
+const maySee = (sender: Sender | undefined, pin: Pin): boolean => sender?.onlyPublic !== true || !isPrivate(pin)
+
+async function* ofTypes(
+  pins: AsyncIterable<Pin>,
+  types: ReadonlySet<Pin['type']> | undefined,
+  sender: Sender | undefined
+): AsyncIterable<Pin> {
+  for await (const pin of pins) if ((types === undefined || types.has(pin.type)) && maySee(sender, pin)) yield pin
 }
 
 async function* statusOf(
