@@ -297,7 +297,7 @@ export const KIND = {
   inSession: 6,
   reallocate: 7,
   'peer-drain': 8,
-  'peer-node': 70,
+  'peer-node': 72,
   'peer-allow-private': 71,
   batch: 9,
   'client-join': 10,
