@@ -55,6 +55,19 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   await server.client.admit(store.id, { storing: 'counted' })
   await until('its copies count', () => server.client.pin(before, twoCopies))
 
+  // It gets private content, and learns its CIDs, only while an admin allows that.
+  await server.client.files.write('/secret', Buffer.from('secret'), { create: true })
+  const { root } = await server.client.files.status()
+  const untilAtStore = (status: string) =>
+    until(`the tree is ${status}`, async () => (await server.client.status(root)).peerMap[store.id]?.status === status)
+  await untilAtStore('remote')
+  assert.deepEqual([...(await allocationsOf(store))], [before])
+  assert.equal((await server.ctl('peers', 'allow-private', 'store')).code, 0)
+  await untilAtStore('pinned')
+  assert.equal((await server.ctl('peers', 'allow-private', '--undo', 'store')).code, 0)
+  await untilAtStore('remote')
+  await until('it has dropped the tree', async () => !(await allocationsOf(store)).has(root))
+
   await Promise.all([server.stop('SIGKILL'), store.stop('SIGKILL')])
   await Promise.all([server.start().ready(), store.start().ready()])
   await untilStatus([store], await add(server, 'after'), 'pinned')

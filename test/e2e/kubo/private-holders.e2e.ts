@@ -52,18 +52,21 @@ describe('private content beside Kubo', { skip: withoutKubo }, () => {
   it('is refused with the remedy while no member can hold it', async () => {
     await assert.rejects(write(withKubo, '/a', Buffer.from('a')), /files public on/)
     await assert.rejects(withKubo.client.pin('bafkqaaa', { private: true }), /--public/)
-    assert.equal((await withKubo.ctl('files', 'public', 'on')).code, 0)
+    await withKubo.client.files.setPublic(true)
     await write(withKubo, '/old', Buffer.from('was public'))
-    assert.match((await withKubo.ctl('files', 'public', 'off')).stderr, /no member can keep content private/)
+    await assert.rejects(withKubo.client.files.setPublic(false), /no member can keep content private/)
   })
 
   it('leaves Kubo once the embedded node has a copy', async () => {
     await embedded.start(['--bootstrap', withKubo.address]).ready()
-    assert.equal((await withKubo.ctl('files', 'public', 'off')).code, 0)
+    await withKubo.client.files.setPublic(false)
     const root = await cidOf('/')
     await untilStatus(embedded, root, 'pinned')
     await untilStatus(withKubo, root, 'remote')
-    assert.doesNotMatch(await kubo.ipfs('pin', 'ls', '-t', 'recursive'), new RegExp(root))
+    await until(
+      'Kubo has dropped the tree',
+      async () => !(await kubo.ipfs('pin', 'ls', '-t', 'recursive')).includes(root)
+    )
     assert.equal(await isInKubo(root), true)
     assert.equal((await fetch(`${gateway}/ipfs/${root}/old`)).status, 404)
   })
@@ -80,9 +83,9 @@ describe('private content beside Kubo', { skip: withoutKubo }, () => {
     assert.equal(await read(withKubo.client.files.read('/secret/small')), 'small')
     const [folder, file] = [await cidOf('/secret'), await cidOf('/secret/large')]
     assert.deepEqual(await readContent(withKubo, file), large)
-    assert.equal((await withKubo.client.pinPath(`/ipfs/${folder}/small`)).private, true)
+    assert.equal((await withKubo.client.pin(`/ipfs/${folder}/small`)).private, true)
     assert.equal((await fetch(`${gateway}/ipfs/${file}`)).status, 404)
-    assert.equal((await withKubo.ctl('files', 'rm', '/old')).code, 0)
+    await withKubo.client.files.rm('/old')
 
     await untilStatus(withKubo, await cidOf('/'), 'remote')
     assert.doesNotMatch(await findings(), /PROBLEM +(?:pins|private-holders)/)

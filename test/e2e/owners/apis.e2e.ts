@@ -119,6 +119,8 @@ async function newOwner(site: Site, limits: Partial<OwnerLimits> = {}, heard?: s
   const { client } = site.daemon
   const name = `owner-${++ownerCount}`
   await client.ownerCreate(name, { quotaBytes: 0, maxPins: 0, maxCopies: 0, ...limits })
+  // Kubo holds only public trees.
+  if (site === sites.kubo) await client.files.setPublic(true, { owner: name })
   const { token } = await client.tokenCreate({ role: 'pin', owner: name })
   return { name, ...callerAt(site, token, heard) }
 }
