@@ -11,7 +11,6 @@ import { clusterClock } from '@quorate/rules'
 import { answer } from '../../client-role/relay.ts'
 import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
-import type { CallContext } from '../../cluster/rpc/peer-rpc.ts'
 import { requirePrivateHolder } from '../../pins/holders.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { ownerClaimant, UPLOAD } from '../../state/pins/claims.ts'
@@ -62,25 +61,26 @@ export class LocalTrees implements TreeLink {
     answerSearches(this.#parts)
     const handle: typeof checks.handle = (method, handler) =>
       checks.handle(method, (request, context) => {
-        this.#refuseOldClient((request as { readonly tree?: string }).tree, context)
+        const { tree, claim, isLinearizable } = request as {
+          tree?: string
+          claim?: TemporaryClaim
+          isLinearizable?: boolean
+        }
+        const needsBlocks = isLinearizable === true || claim !== undefined || method.name === treeReads.plan.name
+        if (needsBlocks && context.isOld === true) this.#refuseOldClient(claim?.tree ?? tree!)
         return handler(request, context)
       })
     answer({ ...treeReads, ...treeWrites }, this, { ...checks, handle })
-    rpc.handleStream(
-      methods.change,
-      (request, context) => {
-        this.#refuseOldClient(request.tree, context)
-        return this.#answerChange(request, context.signal)
-      },
-      0
-    )
+    rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
   }
 
-  /** For 0.26.0: it would store the blocks of a private tree, and give them to strangers. */
-  #refuseOldClient(tree: string | undefined, { isOld }: CallContext): void {
+  /**
+   * For 0.26.0: it would store the blocks of a private tree, and give them to strangers. Its small writes and its
+   * removals still work, because the leader does all of their work.
+   */
+  #refuseOldClient(tree: string): void {
     const { state } = this.#parts
-    if (isOld !== true || tree === undefined || state.policy() === undefined || treeIn(state.trees(), tree).isPublic)
-      return
+    if (state.policy() === undefined || treeIn(state.trees(), tree).isPublic) return
     throw new ApiError(
       'bad-request',
       'the tree is private, and this peer runs a release that gives every block to strangers. Upgrade it, or ask another peer. An admin can also make the tree public with `files public on`'
