@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { createClient, type QuorateClient } from '@quorate/client'
+import { disclosesAll } from '@quorate/client/api'
 import { allocationsOf, inlineCid, untilStatus } from './content.ts'
 import { type Daemon, until } from './daemon.ts'
 import { type AddedFile, assertStored } from './datacenters.ts'
@@ -140,7 +141,11 @@ export class MixedWrites {
     if (number % 3 > 0) return void this.#inTrees.push({ isOwned, path, content })
     await files.rm(path)
     this.#inTrees.push({ isOwned, path })
-    if (number % 2 > 0) await files.purge(path)
+    if (number % 2 === 0) return
+    // For 0.26.0: a purge reads folders, which a client of that release no longer gets once all servers are upgraded.
+    await files.purge(path).catch(async (error: unknown) => {
+      if (!disclosesAll((await peer.client.id()).version) || !/the tree is private/.test(String(error))) throw error
+    })
   }
 
   async #changeTokens({ client }: Daemon): Promise<void> {
