@@ -3,7 +3,7 @@
  * that is backed up, and the cluster that is restored into.
  */
 
-import type { SavedStamp } from '@quorate/client/api'
+import type { ClusterPolicy, PolicyRules, SavedStamp } from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
 
 /** One file in the listing of a target. */
@@ -86,6 +86,8 @@ export interface PinsetSnapshot extends AsyncDisposable {
   readonly count: number
   /** Two snapshots with the same version have the same pins. */
   readonly version: string
+  /** The rules of the cluster's policy. */
+  readonly policy?: PolicyRules | undefined
   /**
    * Yields the pins in batches, each pin as a line of `state export` without the line feed. An owner's pin has a line
    * of its own, with the field `owner`. The lines can be read only once.
@@ -170,6 +172,13 @@ export interface RestoreDestination {
    * @returns a sentence for each item that was left out, such as a revoked token
    */
   restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
+  /** The policy of the cluster. Without it, a backup whose policy has any strict rule cannot be restored. */
+  readonly policy?: {
+    get(signal: AbortSignal): Promise<ClusterPolicy>
+    /** Applies the rules that are stricter than the cluster's, and waits until the running members obey them. */
+    tighten(rules: PolicyRules, signal: AbortSignal): Promise<ClusterPolicy>
+    createAdminToken(signal: AbortSignal): Promise<string>
+  }
   /**
    * Adds the owners and the pending pins that the cluster does not have yet. If the destination lacks this method,
    * restoring a backup with owners fails.

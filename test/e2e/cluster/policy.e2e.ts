@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createClient, routes } from '@quorate/client'
 import { after, describe, it } from '../../platform/suite.ts'
 import { readContent } from '../support/content.ts'
@@ -112,7 +112,20 @@ describe('the policy of a cluster', () => {
     await ctl(first, 'peers', 'rm', kubo.id)
   })
 
-  //RESTORE
+  it('is restored from a backup: private first, and closed after the caller has a token', async () => {
+    const target = join(await mkdtemp(join(tmpdir(), 'quorate-e2e-')), 'backup')
+    await ctl(first, 'backup', 'create', target)
+    const fresh = await (await init('fresh', { CLUSTER_SECRET: secret(), CLUSTER_KEEPREMOVED: '100h' })).start().ready()
+    const { code, stdout, stderr } = await fresh.ctl('backup', 'restore', target)
+    assert.equal(code, 0, stdout + stderr)
+    const [, admin] = /^admin token: (\S+)$/m.exec(stdout)!
+    const shown = await fresh.ctl('--token', admin!, 'policy')
+    assert.match(shown.stdout, /private: +on .*\nclose-apis: +on .*\nkeep-removed: +100h/)
+    assert.match((await fresh.ctl('--token', admin!, 'workers')).stdout, /the network is private/)
+    assert.equal(await isClosed(fresh), true)
+    await rm(dirname(target), { recursive: true })
+    await fresh.stop()
+  })
 
   it('outlasts init --force and state import', async () => {
     await Promise.all([client.stop(), first.stop()])

@@ -7,6 +7,7 @@ import {
   backupLimits,
   cidToBytes,
   type QuorateClient,
+  routes,
   TransportError
 } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
@@ -90,6 +91,13 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
         }
       }
       return [...notes]
+    },
+    policy: {
+      get: (signal) => calls.repeated(() => client.call(routes.policy, { signal }), signal),
+      tighten: (rules, signal) =>
+        calls.repeated(() => client.call(routes.policySet, { body: { ...rules, onlyStricter: true }, signal }), signal),
+      createAdminToken: async (signal) =>
+        (await calls.repeated(() => client.tokenCreate({ role: 'admin', name: 'restore' }, { signal }), signal)).token
     },
     restoreExtra: (kind, value, signal) =>
       calls.repeated(() => client.backup.restoreExtra(kind, value, { signal }), signal)

@@ -3,7 +3,7 @@
  * the target does not have yet, and finally the manifest, which makes the backup visible.
  */
 
-import { denialsOfLine, isDenialsLine } from '@quorate/client/api'
+import { denialsOfLine, isDenialsLine, policyRulesCodec } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
@@ -108,7 +108,7 @@ export async function createBackup(
   const before = await newestBackup(target, signal)
   const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
-  const extras: Partial<Record<ExtraKind | 'series' | 'owners', unknown>> = {}
+  const extras: Partial<Record<ExtraKind | 'series' | 'owners' | 'policy', unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
   const series = (await source.series?.(signal)) ?? []
   if (series.length > 0) extras.series = series
@@ -139,6 +139,8 @@ export async function createBackup(
   for (let attempt = 1; attempt < TREE_ATTEMPTS && saved.run.hasLostTree; attempt++) saved = await save(saved.run)
   const { timeMs, snapshot, isUnchanged, run, content } = saved
   const { cluster, index, count: pinCount, version: pinsetVersion } = snapshot
+  const { policy = {} } = snapshot
+  if (Object.values(policy).some(Boolean)) extras.policy = policyRulesCodec.encode(policy)
 
   const { blockCount, bytes, missing, missingCount, carsChecksum } = content
   const stored = { pinFiles: content.pinFiles, blockCount, bytes, missing, missingCount, carsChecksum }

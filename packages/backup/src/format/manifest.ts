@@ -63,9 +63,9 @@ export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 
   readonly missing: readonly MissingPin[]
   /**
    * The data saved besides pins and content. `series` is always present if the cluster has versions, follows or denied
-   * content. `owners` is always present if the cluster has owners.
+   * content. `owners` is always present if the cluster has owners, and `policy` if that has a strict rule.
    */
-  readonly extras: Readonly<Partial<Record<ExtraKind | 'series' | 'owners', unknown>>>
+  readonly extras: Readonly<Partial<Record<ExtraKind | 'series' | 'owners' | 'policy', unknown>>>
 }
 
 export interface Manifest extends BackupInfo, ManifestContent {}

@@ -17,6 +17,7 @@ import { sourceOf } from './extras.ts'
 import { ownersToRestore, restoreOwners } from './owners.ts'
 import { PinPlan } from './pin-plan.ts'
 import { PinRestore, type PinRestoreOptions } from './pin-restore.ts'
+import { type PolicyOptions, restorePolicy } from './policy.ts'
 import { RestoredPrivacy } from './privacy.ts'
 import type { RestoreReport } from './report.ts'
 import { Selection } from './selection.ts'
@@ -27,7 +28,7 @@ export interface RestoreComponents {
   readonly destination: RestoreDestination
 }
 
-export interface RestoreOptions extends LockOptions, PinRestoreOptions {
+export interface RestoreOptions extends LockOptions, PolicyOptions, PinRestoreOptions {
   /** The ID of the backup, or a prefix of the ID. @default the newest backup that has pins */
   readonly backup?: string | undefined
   /** The pins to restore, given as CIDs or as names with the wildcards `*` and `?`. @default all pins */
@@ -77,6 +78,8 @@ export async function restoreBackup(
   const privacy = new RestoredPrivacy(destination, backup, options.isPublic)
   await privacy.check(plan.privacies, signal)
   const isPartial = (options.select ?? []).length > 0
+  const policy = await restorePolicy(destination, backup, options, signal)
+  notes.push(...policy.notes)
   const { erased, notes: ofDenials } = await restoreDenials(destination, denials.lines, signal)
   notes.push(...denials.notes, ...ofDenials)
   const owners = ownersToRestore(backup, plan.owners, isPartial, extras.has('names'))
@@ -95,6 +98,7 @@ export async function restoreBackup(
   notes.push(...(await restoreOwners(destination, owners.last.map(privacy.ofRow), signal)))
   if (!extras.has('names') && !isPartial) notes.push(...namesNotRestored(backup))
   for await (const note of restoreExtras(destination, backup, extras, isPartial, signal)) notes.push(note)
+  notes.push(...(await policy.finish()))
   const { expired, leftOut } = restore
   return { backup: backup.id, ...counts, bytes, expired, failed, leftOut, damage: damage.list(), notes }
 }

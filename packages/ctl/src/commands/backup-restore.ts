@@ -28,6 +28,11 @@ export const command: Command = {
     },
     include: { type: 'string', describe: 'Also restore some of names,services,tokens, or all' },
     public: { type: 'boolean', describe: 'Publish the pins of an older backup, which does not say which are public' },
+    'skip-policy': {
+      type: 'boolean',
+      default: false,
+      describe: 'Do not make the cluster as private and closed as that of the backup'
+    },
     ...targetFlags
   },
   operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },
@@ -35,15 +40,22 @@ export const command: Command = {
     const ofExpired = args.choice('expired', ['skip', 'keep'])
     const chosen = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
     const options = { ...chosen, isPublic: args.flag('public') }
+    let adminToken: string | undefined
+    // The token is printed at once, because the APIs close even if this command fails afterwards.
+    const onAdminToken = async (token: string): Promise<void> => {
+      adminToken = token
+      await context.io[context.json ? 'writeErr' : 'writeOut'](`admin token: ${token}\n`)
+    }
+    const ofPolicy = { skipsPolicy: args.flag('skip-policy'), onAdminToken }
     const report = await withTarget(args, context, { doing }, ({ target, status, onWait }) => {
       const onProgress = ({ pins, totalPins, bytes }: RestoreProgress): void =>
         status.show(() => `${pins} of ${counted(totalPins, 'pin')} | ${formatBytes(bytes)}`)
       const ports = { target, destination: clusterDestination(context.client) }
-      return restoreBackup(ports, { ...options, expired: ofExpired, onProgress, onWait }, context.signal)
+      return restoreBackup(ports, { ...options, ...ofPolicy, expired: ofExpired, onProgress, onWait }, context.signal)
     })
     const { backup, restored, present, bytes, expired, failed, leftOut, damage, notes } = report
     const json = { backup, restored_count: restored, present_count: present, bytes, expired, failed, damage, notes }
-    await printResult(context, { ...json, left_out: leftOut }, [
+    await printResult(context, { ...json, left_out: leftOut, admin_token: adminToken }, [
       ...linesOf('damaged', damage, ({ reason }) => reason),
       ...linesOf('failed', failed, (pin) => `${layoutNamedPin(pin)}: ${pin.reason}`),
       ...linesOf('left out', leftOut, layoutLeftOut),

@@ -13,10 +13,8 @@ it('--auto-join warns on a private node that it uses the public DHT', async () =
   const warningsOf = async (network: string): Promise<string> => {
     const warnings: unknown[] = []
     const stop = autoJoin({
-      config: {
-        cluster: { secret: new Uint8Array(32), autoJoinBootstrap: [BOOTSTRAP] },
-        ipfsConnector: { kind: 'embedded', network }
-      },
+      config: { cluster: { secret: new Uint8Array(32), autoJoinBootstrap: [BOOTSTRAP] } },
+      isPrivate: network === 'private',
       network: { privateKey, libp2p: { getMultiaddrs: () => [] } },
       pool: { isAlone: () => false, clusterId: () => 'cluster' },
       logger: { ...silent, warn: (message: unknown) => warnings.push(message) }
@@ -39,7 +37,7 @@ it('--auto-join joins only the peers in the peer store that have its name', asyn
     const joined: string[] = []
     const stop = autoJoin({
       // Without a secret, the DHT is not used.
-      config: { cluster: { autoJoinName: name, autoJoinBootstrap: [BOOTSTRAP] }, ipfsConnector: {} },
+      config: { cluster: { autoJoinName: name, autoJoinBootstrap: [BOOTSTRAP] } },
       network: { libp2p },
       pool: {
         isAlone: () => true,

@@ -34,7 +34,7 @@ async function open(t: TestContext) {
     ...server,
     id: 'a',
     privacySwitch: { tryOn: async () => false },
-    config: { cluster: { keepRemovedMs: HOUR_MS } },
+    policy: { keepRemovedMs: HOUR_MS },
     holders: { copiesOf: () => copies, place: async () => ({ holders: [PEERS[3]], minimum: 1 }) },
     queue: { submit: (request: typeof REQUEST, signal: AbortSignal) => attempt('a', request, signal) },
     raft: { waitApplied: async (index: number) => Promise.reject(new Error(`${applied.push(index)} is late`)) },
