@@ -135,7 +135,7 @@ describe('the policy of a cluster', () => {
     await writeFile(exported, (await service(first, 'state', 'export')).stdout)
     assert.equal((await service(first, 'init', '--force')).code, 0)
     // The ports of the test must stay, but the file loses its retention period.
-    await writeFile(file, text.replace('"72h0m0s"', '"0s"'))
+    await writeFile(file, text.replace(/"72h\w*"/, '"0s"'))
     assert.equal((await service(first, 'state', 'import', '--force', exported)).code, 0)
     await rm(exported)
     await first.start().ready()

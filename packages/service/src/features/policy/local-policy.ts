@@ -171,7 +171,7 @@ export class LocalPolicy implements PolicyApi {
     try {
       return await rpc.call(id, policyMethods.report, null, call)
     } catch (error) {
-      if (errorCode(error) !== 'forbidden') throw error
+      if (errorCode(error) !== 'forbidden' && errorCode(error) !== 'unknown-method') throw error
       // For 0.26.0: its clients forbid this call, and name their network only among the settings for `doctor`.
       const { settings } = await rpc.call(id, rpcMethods.health.check, { peers: [], withDatacenters: false }, call)
       const network = settings?.[policyKeys.isPrivate]

@@ -119,6 +119,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     names: {} as ClusterPeer['names'],
     files: {} as ClusterPeer['files'],
     trees: {} as ClusterPeer['trees'],
+    policy: {} as ClusterPeer['policy'],
     owners: {
       list: () => ReadableStream.from([[owner]]),
       get: async () => owner,
@@ -273,6 +274,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     denials: flat.denials,
     takedown: flat.takedown,
     mirrors: flat.mirrors,
+    policy: flat.policy,
     ownerClaims: flat.ownerClaims,
     ofOwner: flat.ofOwner,
     copiesOf: flat.copiesOf,
