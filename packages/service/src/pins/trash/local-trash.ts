@@ -244,7 +244,7 @@ export class LocalTrash implements Trash {
 
 /**
  * Returns the pin to commit when a removed pin is restored. It gets a new timestamp, and loses its expiry if that has
- * passed. The pin of a share keeps the content again, but its link has ended for good.
+ * passed. The pin of a share keeps the content again, but its link has ended permanently.
  */
 export function renewed(removed: Pin): Pin {
   const timestampMs = clusterClock.now()
