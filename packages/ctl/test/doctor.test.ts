@@ -65,6 +65,14 @@ const counted = (copies: StatusCounts, error = ''): Partial<Facts> => ({
 const worker = (name: string, detail: string) => ({ name, state: 'failing', detail }) as WorkerStatus
 
 describe('doctor', () => {
+  it('reports a public client in a cluster of private servers, and names the command that chooses', () => {
+    const inNetwork = (network: string) => ({ settings: { 'ipfs_connector.embedded.network': network } })
+    const checks = [node(peerA, 'alpha', inNetwork('private')), node(peerB, 'beta', inNetwork('public'))]
+    const members = [gossiped(peerA, 'alpha'), { ...gossiped(peerB, 'beta'), role: 'client' as const }]
+    const found = diagnose({ ...healthy, checks, members }).filter(({ check }) => check === 'settings')
+    assert.match(JSON.stringify(found), /members disagree .*private on alpha; public on beta.*policy set --private/)
+  })
+
   it('suspects DNS before the firewall if a host name fails', () => {
     const adviceAt = (address: string): string =>
       JSON.stringify(

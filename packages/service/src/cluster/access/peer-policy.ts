@@ -11,13 +11,13 @@ import type { ServiceConfig } from '@quorate/config'
 import { type AnonymousAccess, areApisClosed } from '@quorate/http'
 import { readPolicyFile, type SavedPolicy, writePolicyFile } from '../../node/data-folder/policy-file.ts'
 
-export type Rules = { readonly [Name in keyof PolicyRules]-?: NonNullable<PolicyRules[Name]> }
+type Rules = { readonly [Name in keyof PolicyRules]-?: NonNullable<PolicyRules[Name]> }
 
 /** The policy under which a peer's own file decides. */
 const LOOSEST: Rules = { isPrivate: false, closeApis: false, keepRemovedMs: 0 }
 
 /** Returns the rules that a configuration states. Kubo is never private, because this peer cannot know that it is. */
-export const rulesInFile = ({ ipfsConnector, api, cluster }: ServiceConfig): Rules => ({
+const rulesInFile = ({ ipfsConnector, api, cluster }: ServiceConfig): Rules => ({
   isPrivate: ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private',
   closeApis: areApisClosed(api),
   keepRemovedMs: Math.min(Math.ceil(cluster.keepRemovedMs), Number.MAX_SAFE_INTEGER)

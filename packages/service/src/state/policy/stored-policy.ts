@@ -44,7 +44,7 @@ export const policyCommands = {
 
 /** Where a change comes from. Only `admin` can loosen a rule, and `files` does not overrule an admin. */
 export type RuleSource = 'admin' | 'backup' | 'files'
-export type RulesChange = PolicyRules & { readonly source: string; readonly kuboPeers: readonly string[] }
+type RulesChange = PolicyRules & { readonly source: string; readonly kuboPeers: readonly string[] }
 
 /** The list of `kuboPeers` keeps only this many of its newest entries. */
 export const MAX_KUBO_PEERS = 1024
