@@ -66,6 +66,7 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   const { pin: id, id: linkId } = await createShare(ann!, { cid, path: '/a' })
   // This is a share of a client up to release 0.24.0.
   const { cid: plain } = await ann!.pin(newShareId(cid), { metadata })
+  await assert.rejects(client.client.unpin(linkId), { code: 'pin-not-found' })
   for (const one of [id, plain]) {
     await bob!.pin(one)
     await assert.rejects(bob!.pin(one, { metadata }), /somebody else's share/)

@@ -9,12 +9,12 @@ import {
   type PinPage,
   type PinRequest,
   type PinSearch,
-  readLinkId
+  readLinkId,
+  shareMarks
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { ListOptions, Pins, PinsApi, WarnOptions } from '@quorate/ports'
-import { isOwnersContent } from '@quorate/rules'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { MAX_BATCHES, pinLines } from '../../pins/requests/pin-lines.ts'
 import { refusalOf, refuseDenied } from '../../pins/requests/refuse-denied.ts'
@@ -87,8 +87,8 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
       if (readLinkId(cid) === undefined) return await pins.unpin(cid, call)
       await pins.refresh('default', call)
       const share = await findShare(cid, { search: (query) => pins.scan(query, call), listed: (one) => pins.get(one) })
-      // The answer has the pin's CID, which an operator must not learn from the link of an owner.
-      return await pins.unpin(share === undefined || isOwnersContent(share) ? cid : share.cid, call)
+      // The answer has the pin's CID, which only the share's creator may learn. Others do not see its key.
+      return await pins.unpin(share?.metadata[shareMarks.key] === undefined ? cid : share.cid, call)
     },
     unpinPath: async (path, call = {}) => await api.unpin(await resolvePath(connector, path, call), call),
     async protect(cid, isProtected, call = {}) {
