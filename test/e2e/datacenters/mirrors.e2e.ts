@@ -198,6 +198,7 @@ it('a share ends at a mirror and at a storing member, although another owner has
   await store.start(['--bootstrap', source.address], gatewayAt(ports[0])).ready()
   await mirror.start([], gatewayAt(ports[1])).ready()
   await joinWan(dc1, dc2)
+  await succeed(source, 'peers', 'allow-private', 'store')
   for (const name of ['ann', 'bob']) await source.client.ownerCreate(name)
   const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: source.api, owner }))
   const { id, pin } = await createShare(ann!, { cid: inlineCid(1), path: '/a' })
