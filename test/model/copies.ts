@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ShownPin } from './cluster.ts'
-import type { Block } from './items.ts'
+import { type Block, distinct } from './items.ts'
 import { noteLastVersions } from './last-versions.ts'
 import { ALL, type Claim, type Entry, ROOT } from './model.ts'
 import type { Peer } from './peer.ts'
@@ -11,7 +11,8 @@ import { demand, demandNow, Violation, type World } from './world.ts'
 /** The pinset, and the blocks of the model that each pin keeps by itself. */
 export type Pinset = readonly (ShownPin & { readonly blocks: readonly Block[] })[]
 
-export async function readPinset({ cluster, entries }: World): Promise<Pinset> {
+/** @param shown - the pins, if the caller has just read them */
+export async function readPinset({ cluster, entries }: World, shown?: readonly ShownPin[]): Promise<Pinset> {
   async function blocksOf({ cid, type, mode }: ShownPin): Promise<readonly Block[]> {
     const entry = entries.find(({ item }) => item.cid === cid)
     if (type === 'pin') return entry?.blocks(mode === 'direct' ? ROOT : ALL) ?? []
@@ -20,7 +21,9 @@ export async function readPinset({ cluster, entries }: World): Promise<Pinset> {
     const list = (await Promise.all(cluster.running.map((peer) => peer.read(cid)))).find(Boolean)
     return entries.flatMap(({ item }) => item.blocks).filter(({ key }) => list?.includes(key, 0, 'hex'))
   }
-  return await Promise.all((await cluster.pins()).map(async (pin) => ({ ...pin, blocks: await blocksOf(pin) })))
+  return await Promise.all(
+    (shown ?? (await cluster.pins())).map(async (pin) => ({ ...pin, blocks: await blocksOf(pin) }))
+  )
 }
 
 export const pinnedAt = ({ statuses }: ShownPin): Peer[] =>
@@ -37,20 +40,31 @@ export const holdersOf = (pinset: Pinset, entry: Entry, block: Block): Peer[] =>
   ...new Set(pinsOf(pinset, entry, block).flatMap(pinnedAt))
 ]
 
-/** Reads blocks on all running peers. @returns the peers that have each one */
-export async function readCopies(world: World, blocks: readonly Block[]): Promise<(block: Block) => Peer[]> {
+/**
+ * Lets all running peers read blocks. Sending their bytes takes most of the time, so only the judge compares those.
+ *
+ * @returns the peers that have each block
+ */
+export async function readCopies(
+  world: World,
+  blocks: readonly Block[],
+  comparesBytes = false
+): Promise<(block: Block) => Peer[]> {
   const found = new Map(blocks.map(({ key }): [string, Peer[]] => [key, []]))
-  const distinct = [...new Map(blocks.map((block) => [block.key, block])).values()]
   await Promise.all(
     world.cluster.running.map(async (peer) => {
-      for (const { cid, key, bytes } of distinct) {
-        const copy = await peer.read(cid)
-        if (copy?.equals(bytes) === false) throw new Violation('wrong-bytes', `${peer.daemon.name} for ${cid}`, true)
-        if (copy !== undefined) found.get(key)!.push(peer)
-      }
+      for (const block of distinct(blocks))
+        if (await hasCopy(peer, block, comparesBytes)) found.get(block.key)!.push(peer)
     })
   )
   return ({ key }) => found.get(key)!
+}
+
+export async function hasCopy(peer: Peer, { cid, bytes }: Block, comparesBytes: boolean): Promise<boolean> {
+  if (!comparesBytes) return await peer.has(cid)
+  const copy = await peer.read(cid)
+  demandNow(copy?.equals(bytes) !== false, 'wrong-bytes', `${peer.daemon.name} for ${cid}`)
+  return copy !== undefined
 }
 
 /** The claim that an upload without `shard` has made. If it names no copies, sharded content keeps those that it has. */
@@ -175,6 +189,6 @@ async function hasSupersededCopy(world: World, entry: Entry): Promise<boolean> {
   if (entry.awaiting < entry.owed || entry.pin.extent > 0 || entry.superseded?.claim.copies !== Infinity) return false
   const blocks = entry.blocks(entry.owed)
   for (const peer of cluster.running.filter((it) => !world.isHarmed(it, blocks) && !it.isDrained))
-    if ((await Promise.all(blocks.map(({ cid }) => peer.read(cid)))).every(Boolean)) return true
+    if ((await Promise.all(blocks.map(({ cid }) => peer.has(cid)))).every(Boolean)) return true
   return false
 }

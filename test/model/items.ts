@@ -96,6 +96,9 @@ export function sampleOf<T>(values: Iterable<T>): T[] {
   return all.length <= 32 ? all : all.filter((_, at) => at % Math.ceil(all.length / 8) === 0)
 }
 
+/** Returns one CID of each block. */
+export const distinct = (blocks: readonly Block[]): Block[] => [...new Map(blocks.map((it) => [it.key, it])).values()]
+
 const known = new Map<string, Item>()
 /** The results of `variantKeys`. */
 const variants = new Map<string, string[]>()

@@ -42,7 +42,7 @@ export async function judge(world: World): Promise<void> {
   await endTakedown(world)
   await settleReplacements(world)
   await world.eventually(async () => {
-    const copiesOf = await readCopies(world, world.blocks)
+    const copiesOf = await readCopies(world, world.blocks, true)
     for (const entry of world.entries) checkContent(world, entry, copiesOf)
     for (const entry of world.entries) checkKeepers(world, entry, copiesOf)
     await checkLastVersions(world)
@@ -82,10 +82,10 @@ async function endExcuses(world: World): Promise<void> {
 const isOfUpload = ({ name }: { readonly name: string }): boolean => name === 'upload'
 
 /** Whether owed content seems to have no pin, or no unharmed copy or holder. It is then judged at once, because a further `add` could hide the loss. */
-export async function looksLost(world: World): Promise<boolean> {
+export async function looksLost(world: World, pins?: readonly ShownPin[]): Promise<boolean> {
   const { cluster, entries } = world
   if (!cluster.isWhole || world.takedown !== undefined || entries.every(({ owed }) => owed === NOTHING)) return false
-  const pinset = await world.eventually(() => readPinset(world))
+  const pinset = await world.eventually(() => readPinset(world, pins))
   const found = new Set<string>()
   for (const entry of entries)
     for (const block of sampleOf(entry.blocks(entry.owed))) {
@@ -103,18 +103,19 @@ export async function looksLost(world: World): Promise<boolean> {
   return false
 }
 
-/** Compares the pinset, the claims and the trash after a step, because a later step could hide a wrong change. */
-export async function judgeClaims(world: World): Promise<void> {
+/** Compares the pinset, the claims and the trash after a step, because a later step could hide a wrong change. @returns the pins, if it has read them */
+export async function judgeClaims(world: World): Promise<ShownPin[] | undefined> {
   const { cluster, entries, takedown } = world
   // The model lets an expiry pass only before a step that depends on it.
   const expiresSoon = entries.some(({ expiresAtMs }) => expiresAtMs < Date.now() + 600_000)
-  if (!cluster.isWhole || takedown !== undefined || expiresSoon) return
-  await world.eventually(async () => {
+  if (!cluster.isWhole || takedown !== undefined || expiresSoon) return undefined
+  return await world.eventually(async () => {
     const pins = await cluster.pins()
     for (const entry of entries) checkPin(world, entry, pins)
     checkSurplus(world, pins)
     for (const entry of entries.filter(({ isOfTree }) => !isOfTree)) await checkClaims(world, entry)
     await checkTrash(world)
+    return pins
   })
 }
 

@@ -4,6 +4,8 @@ import type { Pin } from '@quorate/client'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { inlineCid } from '../e2e/support/content.ts'
 import { until } from '../e2e/support/daemon.ts'
+import { hasCopy } from './copies.ts'
+import { distinct } from './items.ts'
 import { GOLD, type Mirror } from './mirror.ts'
 import { ALL, type Entry, merge, NOTHING, ROOT } from './model.ts'
 import { demand, demandNow, type World } from './world.ts'
@@ -126,18 +128,17 @@ async function isWhole(mirror: Mirror, entry: Entry, extent: number): Promise<bo
   return peerMap[id]?.status === 'pinned' && (await hasBlocks(mirror, entry, extent))
 }
 
-async function hasBlocks({ peer }: Mirror, entry: Entry, extent: number): Promise<boolean> {
-  const blocks = entry.blocks(extent)
-  return (await Promise.all(blocks.map(async ({ cid, bytes }) => (await peer.read(cid))?.equals(bytes)))).every(Boolean)
+async function hasBlocks({ peer }: Mirror, entry: Entry, extent: number, comparesBytes = false): Promise<boolean> {
+  return (await Promise.all(entry.blocks(extent).map((block) => hasCopy(peer, block, comparesBytes)))).every(Boolean)
 }
 
 /** Checks that each promised copy has a claim and its blocks. */
-export async function checkCopies(world: World, mirror: Mirror): Promise<void> {
+export async function checkCopies(world: World, mirror: Mirror, comparesBytes = false): Promise<void> {
   const own = [...mirror.own].map((entry) => [entry, { extent: ALL, expiresAtMs: Infinity }] as const)
   for (const [entry, { extent, expiresAtMs }] of [...mirror.copies, ...own]) {
     const { cid, name } = entry.item
     const { claims } = await world.eventually(() => mirror.peer.daemon.client.claims(cid))
-    const hasContent = await hasBlocks(mirror, entry, extent)
+    const hasContent = await hasBlocks(mirror, entry, extent, comparesBytes)
     if (expiresAtMs < Date.now() + MARGIN_MS) continue
     const isClaimed = claims.some(({ holder, pin }) => holder !== 'trash' && extentOf(pin) >= extent)
     demandNow(isClaimed, 'mirror-dropped', `the mirror has dropped its copy of ${name}`)
@@ -154,7 +155,7 @@ export async function judgeMirror(world: World): Promise<void> {
   await checkBurst(world, mirror)
   await followSource(world)
   await mirror.peer.daemon.client.repoGc()
-  await checkCopies(world, mirror)
+  await checkCopies(world, mirror, true)
   await world.eventually(async () => {
     const [source, copies] = [await cluster.pins(), await mirroredPins(mirror)]
     // The mirror keeps an older version until it has its own copies of the newer one.
@@ -193,7 +194,7 @@ export async function emptyMirror(world: World): Promise<void> {
     // A comparison takes a removal beside a new pin for a replacement. If that pin goes too, the trash keeps the older one.
     await collect(client.purgePins({ all: true }))
     await client.repoGc()
-    for (const cid of new Set(world.blocks.map(({ cid }) => cid)))
+    for (const { cid } of distinct(world.blocks))
       demand(!(await mirror.peer.has(cid)), 'garbage', `after all removals, the mirror keeps ${cid}`)
   })
   for (const promises of [mirror.own, mirror.mayStay]) promises.clear()

@@ -6,7 +6,7 @@
  * - Every other block *must be withheld*, also if it is garbage.
  */
 
-import { type Block, sampleOf } from './items.ts'
+import { type Block, distinct, sampleOf } from './items.ts'
 import { ALL, type Claim, type Entry, NOTHING, type Privacy } from './model.ts'
 import type { Peer } from './peer.ts'
 import { demand, demandNow, type World } from './world.ts'
@@ -19,8 +19,6 @@ const keysOf = ({ entries }: World, extentOf: (entry: Entry) => number): Set<str
 
 const mustBePublic = (world: World) => keysOf(world, (it) => (it.isPublished && it.owed === ALL ? ALL : NOTHING))
 const mayBePublic = (world: World) => keysOf(world, ({ exposed }) => exposed)
-
-const distinct = (blocks: readonly Block[]): Block[] => [...new Map(blocks.map((it) => [it.key, it])).values()]
 
 /** Whether every peer can read all its blocks. Reading a damaged block would also end the silence of its damage. */
 const isSound = ({ cluster, harmed, takedown }: World): boolean =>
