@@ -106,7 +106,7 @@ describe('the first start of three peers that know of each other', () => {
     const fifth = await Daemon.init({ name: 'peer5', env: { CLUSTER_SECRET: await secretOf(first) } })
     daemons = [...daemons, fifth]
     const before = await readdir(fifth.folder)
-    const ofEveryStart = ['ballast', 'cluster.lock', 'formats.json', 'ipfs', 'last-start.json', 'libp2p']
+    const ofEveryStart = ['ballast', 'cluster.lock', 'formats.json', 'ipfs', 'last-start.json', 'libp2p', 'policy.json']
     fifth.start(['--bootstrap', second.address])
     assert.equal(await fifth.exited(), 1)
     assert.match(

@@ -68,6 +68,8 @@ export class PeerPolicy {
   /**
    * Reads the saved policy. A peer outside a cluster keeps only its strict rules, because it may join another cluster.
    *
+   * The file is written before the peer joins, so that a new member is never taken for an upgraded one.
+   *
    * @param isMember - whether the folder belongs to a member. A member without the file is from an earlier release
    */
   async load(isMember: boolean): Promise<void> {
