@@ -206,6 +206,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     await until('the files are added', isAdded)
     const read = async (path: string) => String(Buffer.concat(await Array.fromAsync(peer.client.files.read(path))))
     assert.equal(await read('/docs/draft'), 'only in the files')
+    const { cid: draft } = await peer.client.files.stat('/docs/draft')
+    assert.notEqual(String(await get(`/ipfs/${draft}`)), 'only in the files', 'the mutable files are private')
 
     const collected = (await peer.ctl('ipfs', 'gc', '--local')).stdout
     assert.match(collected, new RegExp(cids.dropped))
