@@ -18,7 +18,10 @@ export async function assertOldClientIsLeftOut(old: Daemon, server: Daemon): Pro
   await untilStatus([old], published, 'pinned')
   const { root } = await server.client.files.status()
   const listed = await allocationsOf(old, 'linearizable')
-  assert.deepEqual([published, secret, root].filter((cid) => listed.has(cid)), [published])
+  assert.deepEqual(
+    [published, secret, root].filter((cid) => listed.has(cid)),
+    [published]
+  )
   for (const cid of [secret, root]) {
     await until(
       `the client has no copy of ${cid}`,
@@ -26,7 +29,10 @@ export async function assertOldClientIsLeftOut(old: Daemon, server: Daemon): Pro
     )
   }
   const errors = (await Array.fromAsync(old.client.statusAll())).flatMap(({ peerMap }) => Object.values(peerMap))
-  assert.deepEqual(errors.filter(({ status }) => status === 'cluster_error'), [])
+  assert.deepEqual(
+    errors.filter(({ status }) => status === 'cluster_error'),
+    []
+  )
   await assert.rejects(old.client.files.list('/'), /the tree is private/)
   await old.client.unpin(secret)
   assert.match((await old.ctl('pin', 'ls', '--removed')).stdout, new RegExp(secret))

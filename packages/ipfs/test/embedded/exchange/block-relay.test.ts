@@ -45,6 +45,23 @@ describe('trusted nodes that can only dial out', { timeout: 60_000 }, () => {
     assert.equal(relay.writer.repoStat().repoSizeBytes, 0)
     assert.deepEqual(a.network.peers(), [relay.id().id])
   })
+
+  it('get only public blocks if their role says so, whether they ask, are relayed or are pushed to', async (t) => {
+    const [relay, holder, barred] = [await start(t, ['/ip4/127.0.0.1/tcp/0']), await start(t), await start(t)]
+    const addresses = [...relay.id().addresses, ...[holder, barred].map((node) => `/p2p/${node.id().id}`)]
+    const onlyPublic = [barred.id().id!]
+    const roles = { relays: [relay.id().id!], remotes: [], readers: [], onlyPublic, isComplete: true }
+    for (const node of [relay, holder, barred]) await node.network.connectSwarm(addresses, never, roles)
+    for (const node of [relay, holder]) {
+      const [secret, published] = [randomBlock(), randomBlock()]
+      await node.uploads.put(streamOf([secret]), 1, never, { copyTo: { nodes: onlyPublic, count: 1 } })
+      await node.uploads.put(streamOf([published]), 2, never, { isPublic: true })
+      await barred.loader.getBlock(published.cid, false, t.signal)
+      await assert.rejects(barred.loader.getBlock(secret.cid, false, AbortSignal.timeout(300)), {
+        name: 'TimeoutError'
+      })
+    }
+  })
 })
 
 /** The handlers of a relay whose trusted nodes `m0`, `m1`, … answer with messages without end. */

@@ -5,7 +5,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
-import type { PinRoot } from '@quorate/ipfs'
+import { isPrivate } from '@quorate/client/api'
 import type { Pins, TrashEntry } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
@@ -13,7 +13,7 @@ import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import type { PeerParts } from '../../features/feature.ts'
 import { contentAt, pinLetters, pinnedAt, retryHere, statusAt } from '../../pins/copies/ask.ts'
 import { visibilityHere } from '../../pins/copies/visibility-survey.ts'
-import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
+import type { HandOverComponents, KeptRoot } from '../../pins/placement/hand-over.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { checkContent } from '../../pins/trash/check-content.ts'
 
@@ -67,7 +67,7 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
  * Lists the roots of the removed pins whose content the trash still retains. A server reads its own state, and a client
  * asks a server.
  */
-async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): AsyncGenerator<PinRoot[]> {
+async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): AsyncGenerator<KeptRoot[]> {
   const { rpc, members, pins, trashPages } = parts
   if (trashPages !== undefined) {
     // The read is not linearizable, because garbage collection uses this list too and must work without a majority.
@@ -75,7 +75,7 @@ async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): As
     for await (const page of trashPages(options)) {
       const roots = page
         .filter(({ pin, keptUntilMs = 0 }) => pin.type !== 'meta-pin' && !clusterClock.hasPassed(keptUntilMs))
-        .map(({ pin: { cid, mode } }) => ({ cid, mode }))
+        .map(({ pin }) => ({ cid: pin.cid, mode: pin.mode, ...(isPrivate(pin) && { isPrivate: true }) }))
       while (roots.length > 0) yield roots.splice(0, MAX_ROOTS)
     }
     return

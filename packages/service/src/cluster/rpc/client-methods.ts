@@ -27,6 +27,7 @@ import {
   count,
   followed,
   MAX_PINS_AT_ONCE,
+  MAX_ROOTS,
   nothing,
   peerId,
   pinMode,
@@ -164,7 +165,12 @@ export const clientMethods = {
      * Lists the roots of the trash entries whose content is still kept. This includes shards, and roots that were
      * pinned again.
      */
-    kept: stream('Trash.kept', 'member', nothing, roots)
+    kept: stream(
+      'Trash.kept',
+      'member',
+      nothing,
+      z.array(roots.element.extend({ isPrivate: z.boolean().optional() })).max(MAX_ROOTS)
+    )
   },
   claims: {
     claims: value('Pins.claims', 'read the claims', [{ cid }], { after }, { json: json(pinClaimsCodec) }),

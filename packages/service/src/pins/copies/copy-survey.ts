@@ -6,9 +6,12 @@
 
 import { type AbortOptions, errorMessage, pauseOrThrow, slicesOf } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
+import type { Members } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { memberIn } from '../holders.ts'
 import { ADD_AGAIN, type ChainComponents, type ContentGap, chainOf } from '../status/shard-chain.ts'
+import { concerns } from '../tracker/decide.ts'
 
 const SHARDS_AT_ONCE = 16
 /**
@@ -26,6 +29,8 @@ const PAUSE_MS = 100
 export interface CopySurveyComponents extends ChainComponents {
   /** All members that hold pins, starting with the members that are expected to respond fastest. */
   readonly holders: readonly PeerIdString[]
+  /** @default every member may hold private content */
+  readonly members?: Members
   readonly statusAt: (peer: PeerIdString, cid: CidString) => Promise<Pick<PinInfo, 'status' | 'error'>>
   readonly countAt: (peer: PeerIdString) => Promise<StatusCounts>
 }
@@ -64,8 +69,9 @@ export class CopySurvey {
    * @param what - how to refer to the pin in a message
    */
   async #gapOfCopies(pin: Pin, what: string, remedy: string): Promise<ContentGap | undefined> {
-    const { allocations, cid, timestampMs } = pin
-    const holders = this.#parts.holders.filter((peer) => allocations.length === 0 || allocations.includes(peer))
+    const { cid, timestampMs } = pin
+    const { members } = this.#parts
+    const holders = this.#parts.holders.filter((peer) => concerns(pin, members ? memberIn(members, peer) : peer))
     const see = `Run "status ${cid}" to see its copies.`
     for (; ; await pauseOrThrow(PAUSE_MS, this.#call.signal)) {
       let [unknown, failure, isPending] = ['', '', false]

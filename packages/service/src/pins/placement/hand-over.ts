@@ -14,7 +14,7 @@ import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from '../copies/checked-copy.ts'
-import { holdersIn, memberIn, onlyStores } from '../holders.ts'
+import { barredIn, holdersIn, memberIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { latestRoot } from './latest-root.ts'
 
@@ -41,7 +41,7 @@ export interface HandOverComponents extends CopyCalls {
   readonly pins: Pick<PinsetReader, 'list'>
   readonly lookUp: KeptLookUp
   /** Lists the trash entries whose retention period has not ended, including shards and CIDs that were pinned again. */
-  readonly keptRoots: (options: AbortOptions) => AsyncIterable<readonly PinRoot[]>
+  readonly keptRoots: (options: AbortOptions) => AsyncIterable<readonly KeptRoot[]>
   /** Asks a peer whether it has all blocks of each root. */
   readonly contentAt: AskAboutRoots<ContentState>
   /** Asks a peer whether its IPFS node has pinned each root. */
@@ -55,8 +55,12 @@ export interface HandOverComponents extends CopyCalls {
  */
 export type OnDone = (isSafe: boolean) => void
 
+export interface KeptRoot extends PinRoot {
+  readonly isPrivate?: boolean | undefined
+}
+
 /** A trash entry whose content the drained peer may have. */
-interface Removed extends PinRoot {
+interface Removed extends KeptRoot {
   /** Set if the CID was pinned again. The holders of that pin may still have to fetch it from the drained peer. */
   readonly pin: Pin | undefined
   /** The staying peers whose IPFS nodes have pinned this content. */
@@ -180,11 +184,14 @@ export class HandOver {
    *
    * @returns true if a staying peer retains the content, or if the content no longer has to be retained
    */
-  async #pass({ cid, mode, holders }: Removed, options: AbortOptions): Promise<boolean> {
+  async #pass({ cid, mode, holders, isPrivate }: Removed, options: AbortOptions): Promise<boolean> {
     const { lookUp, logger } = this.#parts
     const question = { cid, mode, reason: 'removed', sinceMs: this.#sinceMs } as const
     let reason = 'no other peer can hold pins'
-    for (const taker of new Set([...holders, ...inOrderFor(cid, this.#staying())])) {
+    const [barred, staying] = [barredIn(this.#parts.members), inOrderFor(cid, this.#staying())]
+    // Even the blocks of a public pin become private after its removal, so the members that can get those come first.
+    const last = isPrivate === true ? [] : staying
+    for (const taker of new Set([...holders, ...staying.filter((id) => !barred.has(id)), ...last])) {
       let answer = await askCheck(this.#parts, taker, question, options)
       while (answer.state === 'checking') answer = await askCheck(this.#parts, taker, question, options)
       if (answer.state === 'intact' && this.#staying().includes(taker)) return true

@@ -154,7 +154,7 @@ export class ClusterStatus {
    * only.
    */
   survey(call: AbortOptions): CopySurvey {
-    const { pins, connector, tracker, rpc } = this.#parts
+    const { pins, connector, tracker, rpc, members } = this.#parts
     const self = this.#init.id
     const failed = this.#failed()
     const rank = (peer: PeerIdString): number => (peer === self ? 0 : failed.has(peer) ? 2 : 1)
@@ -163,7 +163,10 @@ export class ClusterStatus {
       .sort((a, b) => rank(a) - rank(b))
     const statusAt = (peer: PeerIdString, cid: CidString): Promise<PinInfo> =>
       reportedStatus({ id: self, rpc, tracker }, peer, failed.has(peer), call)(cid)
-    return new CopySurvey({ pins, connector, holders, statusAt, countAt: (peer) => this.#countAt(peer, call) }, call)
+    return new CopySurvey(
+      { pins, connector, members, holders, statusAt, countAt: (peer) => this.#countAt(peer, call) },
+      call
+    )
   }
 
   /**

@@ -8,6 +8,7 @@ import { ApiError, type CidString, type TreeEntry } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { LocalSearch, ServerSearch } from '@quorate/ports'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
+import { memberIn } from '../../../pins/holders.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
 import type { PeerParts } from '../../feature.ts'
 import { MAX_REPORT_ENTRIES, searchMethods } from '../calls.ts'
@@ -23,7 +24,7 @@ const PAGE_ROOTS = 256
 const PAGE_MS = 500
 
 export interface LocalSearchComponents
-  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'pins' | 'ownPins' | 'tracker' | 'api'> {
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'pins' | 'ownPins' | 'tracker' | 'api' | 'members'> {
   readonly serverSearch: Pick<ServerSearch, 'unlisted'>
   /** The folder for temporary files. */
   readonly folder: string
@@ -82,7 +83,7 @@ class Progress {
 }
 
 async function searchAll(
-  { id, connector, pins, ownPins, serverSearch, folder, api }: LocalSearchComponents,
+  { id, connector, pins, ownPins, serverSearch, folder, api, members }: LocalSearchComponents,
   block: CidString,
   progress: Progress,
   call: { readonly signal: AbortSignal }
@@ -95,9 +96,12 @@ async function searchAll(
     // The embedded node searches every pin in full, because it may have blocks of a pin whose holders are down. With
     // Kubo that would cost a request for each pin, so for pins that this peer does not hold, only the root is compared.
     const roots = page.map(
-      (pin): PinRoot => ({ cid: pin.cid, mode: connector.embedded || concerns(pin, id) ? pin.mode : 'direct' })
+      (pin): PinRoot => ({
+        cid: pin.cid,
+        mode: connector.embedded || concerns(pin, memberIn(members, id)) ? pin.mode : 'direct'
+      })
     )
-    progress.add(await search.among(roots, call), page.filter((pin) => concerns(pin, id)).length)
+    progress.add(await search.among(roots, call), page.filter((pin) => concerns(pin, memberIn(members, id))).length)
   }
   // Also search the pins that only the IPFS node has, such as the only copy of a pin that is moving to another peer.
   // The search remembers the roots from above, and does not walk them again.
