@@ -279,7 +279,7 @@ describe('the table of methods', () => {
     for (const { name, trust } of methodsByName.values()) {
       assert.equal(
         trust === 'server',
-        name.startsWith('Consensus.') || ['Names.announcements', 'Ipfs.discard'].includes(name),
+        name.startsWith('Consensus.') || ['Names.announcements', 'Ipfs.discard', 'Trees.store'].includes(name),
         name
       )
     }
