@@ -52,6 +52,7 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
 
     const put = async (dag: { blocks: Parameters<typeof streamOf>[0] }, at = connector) => {
       const { release } = await at.putBlocks(streamOf(dag.blocks as Iterable<ReturnType<typeof randomBlock>>), {
+        isPublic: true,
         signal: patience()
       })
       return release
