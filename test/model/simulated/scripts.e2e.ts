@@ -99,7 +99,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
   'keeps the leased copies of distant holders through collections and a power failure':
     'cluster peers=3 keep-removed far; tree-write blackout; tree-write at=2 under-gc=0; tree-write-together blackout',
   'rolls a tree back when the storing member has lost its copy too':
-    'cluster peers=3 storing; tree-write; tree-rollback peer=2',
+    'cluster peers=3 storing; tree-write; tree-public; tree-rollback peer=2',
   'rolls a tree back after a holder has rebuilt its index':
     'cluster peers=3; tree-write; restart peer=1 lose=index; tree-rollback peer=3',
   'takes an upload after a full store has got room again':
