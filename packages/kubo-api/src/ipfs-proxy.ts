@@ -39,7 +39,7 @@ import {
   senderOf
 } from '@quorate/http'
 import { ReadGuard } from '@quorate/ipfs/dag'
-import type { AccessTokens, CurrentDenyList, Names, OwnNames } from '@quorate/ports'
+import type { AccessTokens, CurrentDenyList, Names, OwnNames, Pins } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { addCommands } from './add-command.ts'
 import { blockCommands } from './block-commands.ts'
@@ -61,6 +61,7 @@ import { networkCommands } from './network-commands.ts'
 import { objectCommands } from './object-commands.ts'
 import { pinCommands } from './pin-commands.ts'
 import { pinListCommands } from './pin-lists.ts'
+import { notForKubo, privateArgument } from './private-arguments.ts'
 import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
 import { repoCommands } from './repo-commands.ts'
 import { routingCommands } from './routing-commands.ts'
@@ -80,6 +81,8 @@ export interface IpfsProxyComponents extends CommandParts, Gated {
    * refused if there is no Kubo.
    */
   readonly ownNames?: OwnNames
+  /** Says which CIDs may be passed on to Kubo. @default all */
+  readonly pins?: Pick<Pins, 'mayReveal'>
   readonly logger: Logger
   /** Returns the reason why the peer cannot answer requests about pins yet, or undefined if it is ready. */
   readonly notReady: () => string | undefined
@@ -150,8 +153,9 @@ export function createIpfsProxy(given: IpfsProxyComponents, config: IpfsProxySec
     ruleFor: ({ raw }: FastifyRequest) => findCommand(raw, ruled)?.found,
     errorResponse,
     register(app: FastifyInstance, context: EndpointContext) {
-      const usual = { commands, forwarder, extracted, choose }
-      const refusing = { ...usual, commands: { ...commands, ...(forwarder && contentCommandsOver(forwarder, ruled)) } }
+      const overKubo = forwarder && contentCommandsOver(forwarder, ruled)
+      const usual = { commands, forwarder, extracted, choose, overKubo }
+      const refusing = { ...usual, commands: { ...commands, ...overKubo } }
       const partsFor = limitedParts(parts, context.stopping)
       const shownLists = pinListCommands({ ...parts, peer: belowAdmin(parts.peer) })
       const hiding = (all: Answering): Answering => ({ ...all, commands: { ...all.commands, ...shownLists } })
@@ -247,6 +251,8 @@ interface Answering {
   readonly forwarder?: KuboForwarder | undefined
   readonly extracted?: ExtractedHeaders | undefined
   readonly choose: ChooseCommand | undefined
+  /** The proxy's own content commands, which run instead of Kubo's for private content. */
+  readonly overKubo?: Commands | undefined
 }
 
 function register(
@@ -270,8 +276,11 @@ function register(
     const signal = AbortSignal.any([requestSignal(reply, stopping, parts), allowance.controller.signal])
     linkShare(reply.raw.req, signal)
     try {
-      const { commands, forwarder, extracted, choose } = answering(senderOf(request.raw))
-      const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))
+      const { commands, forwarder, extracted, choose, overKubo } = answering(senderOf(request.raw))
+      const found =
+        findCommand(request.raw, commands) ??
+        (choose && (await chosenCommand(request.raw, choose, signal))) ??
+        (overKubo && (await privateCommand(parts, request.raw, overKubo, signal)))
       if (found !== undefined) {
         // As in Kubo, GET is refused, so that a link on a web page cannot run a command.
         if (request.method !== 'POST' && request.method !== 'PUT')
@@ -376,6 +385,23 @@ function findCommand(request: IncomingMessage, commands: Commands) {
   const found = cut > 0 && Object.hasOwn(commands, shorter) ? commands[shorter] : undefined
   if (found?.args === undefined) return undefined
   return { found, args: [unescapeName(name.slice(cut + 1)), ...args], query }
+}
+
+/**
+ * Returns the proxy's own command for a request that names private content, and undefined for any other request.
+ *
+ * @throws {ApiError} `forbidden` if only Kubo has that command
+ */
+async function privateCommand(
+  { pins }: IpfsProxyComponents,
+  request: IncomingMessage,
+  own: Commands,
+  signal: AbortSignal
+) {
+  const cid = await privateArgument(pins, request, signal)
+  const found = cid === undefined ? undefined : findCommand(request, own)
+  if (cid !== undefined && found === undefined) throw notForKubo(cid)
+  return found
 }
 
 async function chosenCommand(request: IncomingMessage, choose: ChooseCommand, signal: AbortSignal) {
