@@ -318,6 +318,28 @@ const datacenters: readonly Row[] = [
   ]
 ]
 
+/** What `docs/secure/privacy.md` promises. It is Quorate's own guide, so no row has a difference. */
+export const privacy: Guide = {
+  id: 'P',
+  title: 'Quorate: public and private content',
+  promises: [
+    ['A stranger finds and fetches what was added', ['added', 'lostIndex']],
+    [
+      'A stranger hears of no private block, and gets none even if it knows the CID',
+      ['withheld', 'restarted', 'lostIndex', 'repaired', 'restored']
+    ],
+    [
+      'Private content becomes public only when somebody publishes it, and is private again when that ends',
+      ['published', 'named', 'publicTree']
+    ],
+    ['No private block enters the Kubo of a member', ['kuboMember']],
+    [
+      'A private or closed cluster stays so, however a machine joins it, and after a restore',
+      ['plainInit', 'forcedInit', 'invited', 'restoredPolicy']
+    ]
+  ]
+}
+
 export const guides: readonly Guide[] = [
   { id: 'S0', title: 'Consul: bootstrapping by hand', promises: manualBootstrap },
   { id: 'S1', title: 'Consul: bootstrapping with an expected number', promises: bootstrapExpect },

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { assertPrinted, table } from '../../packages/client/test/api/printed-page.ts'
 import { assertTestsExist } from './named-tests.ts'
-import { type Guide, guides } from './promises-data.ts'
+import { type Guide, guides, privacy } from './promises-data.ts'
 import { shownBy } from './promises-tests.ts'
 
 function section({ id, title, promises }: Guide): string {
@@ -21,7 +21,7 @@ describe('docs/reference/promises.md', () => {
   const promises = guides.flatMap((guide) => guide.promises)
 
   it('is generated from the data', async () => {
-    await assertPrinted('reference/promises.md', guides.map(section).join('\n'))
+    await assertPrinted('reference/promises.md', [...guides, privacy].map(section).join('\n'))
   })
 
   it('has a test or a difference for each of the 100 promises', () => {
@@ -32,7 +32,10 @@ describe('docs/reference/promises.md', () => {
 
   it('names only tests that exist, and that a promise needs', () => {
     assertTestsExist(shownBy)
-    assert.deepEqual(new Set(promises.flatMap(([, tests]) => tests)), new Set(Object.keys(shownBy)))
+    assert.deepEqual(
+      new Set([...promises, ...privacy.promises].flatMap(([, tests]) => tests)),
+      new Set(Object.keys(shownBy))
+    )
   })
 
   it('would notice a test that is gone', () => {

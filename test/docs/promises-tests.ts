@@ -11,6 +11,8 @@ const datacenters = 'test/e2e/guides/datacenters.e2e.ts'
 const agents = 'test/e2e/cluster/agents.e2e.ts'
 const start = 'test/e2e/cluster/start.e2e.ts'
 const firstStart = 'test/e2e/cluster/first-start.e2e.ts'
+const privateContent = 'test/e2e/network/private-content.e2e.ts'
+const privateCluster = 'test/e2e/network/private-cluster.e2e.ts'
 const unit = (name: string): string => `packages/service/test/${name}.test.ts`
 const simulation = 'packages/service/test/cluster/bootstrap/starts.scaled.sim.ts'
 
@@ -24,6 +26,27 @@ export const shownBy = {
   client: [manual, 'takes in a client that joins any node'],
   secondClient: [manual, 'takes in a client through another client, and again after its folder is deleted'],
   alone: [manual, 'has a first server that keeps its log after kill -9, and cannot write alone even with -bootstrap'],
+
+  added: [privateContent, 'finds and fetches what was added'],
+  withheld: [privateContent, 'hears of no block of a tree, its past, a snapshot or a share, and gets none'],
+  restarted: [privateContent, 'hears of none when the peers announce everything again after a restart'],
+  lostIndex: [privateContent, 'gets only public blocks after the loss of the indexes'],
+  repaired: [privateContent, 'when its holder has lost all blocks, and repairs its copies'],
+  restored: [privateContent, 'gets only what was public from a cluster that has restored a backup'],
+  published: [
+    privateContent,
+    'gets a folder that is pinned with --public, until that pin is gone and a collection has run'
+  ],
+  named: [privateContent, 'gets a private pin to which an IPNS name points'],
+  publicTree: [privateContent, 'gets a tree while it is public, and no other tree'],
+  kuboMember: [privateContent, 'finds no private block in the Kubo of a member, whatever is done through that member'],
+  plainInit: [privateCluster, 'stays so on a machine that joins after a plain `init`'],
+  forcedInit: [privateCluster, 'stays so after `init --force` on its only server'],
+  invited: [
+    privateCluster,
+    'stays so on a machine that joins by invitation, and keeps removed content while that machine leads'
+  ],
+  restoredPolicy: [privateCluster, 'stays so in a new cluster that restores its backup'],
 
   sameCommand: [expect, 'form a cluster with the same command on all, and a client joins'],
   oneJoin: [expect, 'form a cluster by one join with all addresses, and a client joins by start_join'],
