@@ -49,6 +49,8 @@ export async function unpack(t: TestContext, name: string): Promise<Omit<Manifes
     const config = JSON.parse(await readFile(file, 'utf8'))
     config.cluster.listen_multiaddress = [`/ip4/127.0.0.1/tcp/${at.swarmPort}`]
     config.api.restapi.http_listen_multiaddress = [`/ip4/127.0.0.1/tcp/${at.apiPort}`]
+    // With this section, the environment can turn the gateway on.
+    config.api.gateway ??= { http_listen_multiaddress: [] }
     await writeFile(file, JSON.stringify(config))
     peers.push(Daemon.ofFolder(name, join(work, name), at))
   }

@@ -5,15 +5,16 @@ import { existsSync } from 'node:fs'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { createClient } from '@quorate/client'
+import { createClient, listShares } from '@quorate/client'
 import { decodeCheckedJson, encodeCheckedJson } from '../../../packages/raft/src/storage/checked-json.ts'
 import { openPinsetState } from '../../../packages/service/src/state/pinset-state.ts'
 import { openLevelStore } from '../../../packages/service/src/state/store/level-store.ts'
 import { inlineCid, readContent, untilStatus } from '../support/content.ts'
-import { type Daemon, run } from '../support/daemon.ts'
+import { type Daemon, run, until } from '../support/daemon.ts'
 import { assertStored } from '../support/datacenters.ts'
 import { collectGarbage, contentOf, hashesOf, LAST_WRITES, makeLeader, unpack } from '../support/released-folders.ts'
-import { checkTrees, read } from '../support/released-trees.ts'
+import { Gateways, levelOf } from '../support/released-privacy.ts'
+import { checkTrees, read, type TreeManifest } from '../support/released-trees.ts'
 
 const command = (peer: Daemon, ...args: string[]) => run(peer.programs.service, ['--config', peer.folder, ...args])
 
@@ -39,6 +40,18 @@ async function assertHasFeatures({ client, api }: Daemon): Promise<void> {
   }
 }
 
+/** The trees and shares have become private, and all other pins are still public. */
+async function assertPrivacy(peer: Daemon, gateways: Gateways, cids: readonly string[], trees?: TreeManifest) {
+  if (trees !== undefined) {
+    const shared = await Array.fromAsync(listShares(peer.client), ({ cid }) => cid)
+    await gateways.untilWithholds(peer, [...trees.roots, (await peer.client.files.stat('/moved')).cid, ...shared])
+    await gateways.assertServes(peer, trees.name.site)
+  }
+  for (const cid of cids) await gateways.assertServes(peer, cid)
+}
+
+const untilNewestLevel = (peer: Daemon) => until('the cluster has level 16', async () => (await levelOf(peer)) === 16)
+
 /** Reads the files from each peer while the others cannot send them. */
 async function assertEachHolds(peers: readonly Daemon[], cids: readonly string[]): Promise<void> {
   for (const cid of cids) await untilStatus(peers, cid, 'pinned')
@@ -53,12 +66,16 @@ describe('the folder of a release', () => {
       const peer = peers[0]!
       const exported = await command(peer, 'state', 'export', ...(trees ? ['--without-owners'] : []))
       for (const cid of cids) assert.ok(exported.stdout.includes(cid), exported.stderr)
-      await peer.start().ready()
+      const gateways = new Gateways()
+      await peer.start([], await gateways.envOf(peer)).ready()
+      for (const cid of cids) await gateways.assertServes(peer, cid)
       for (const cid of cids) await untilStatus(peers, cid, 'pinned')
       assert.equal((await peer.client.id()).ipfs.id, ipfsId)
       await collectGarbage(peer)
       await assertHolds(peer, cids)
       assert.equal(trees !== undefined, archive >= 'format-5')
+      await untilNewestLevel(peer)
+      await assertPrivacy(peer, gateways, cids, trees)
       if (trees !== undefined) await checkTrees(peer, trees)
       assert.equal(await peer.stop(), 0)
       for (const old of ['blocks', 'pins', 'incomplete']) assert.ok(!existsSync(join(peer.folder, 'ipfs', old)), old)
@@ -99,7 +116,9 @@ describe('the folder of a release', () => {
     const [absent, ...running] = peers as [Daemon, Daemon, Daemon]
     const restoring = running[1]
     await rm(join(restoring.folder, 'state'), { recursive: true })
-    await Promise.all(running.map((peer) => peer.start().ready()))
+    const gateways = new Gateways()
+    const start = async (peer: Daemon) => peer.start([], await gateways.envOf(peer)).ready()
+    await Promise.all(running.map(start))
     for (const cid of [leased!, ...trees!.roots]) await untilStatus(running, cid, 'pinned')
     for (const peer of running) await collectGarbage(peer)
     async function assertHasLastWrites({ client, api }: Daemon): Promise<void> {
@@ -109,9 +128,14 @@ describe('the folder of a release', () => {
     }
     await assertHolds(restoring, cids)
     await assertHasLastWrites(restoring)
+    // The absent server may still have the old release, so the level must not rise yet.
+    assert.equal(await levelOf(restoring), 15)
+    await assertPrivacy(restoring, gateways, [...cids, leased!], trees)
     await checkTrees(restoring, trees!)
     await assertHasFeatures(restoring)
-    await absent.start().ready()
+    await start(absent)
+    await untilNewestLevel(absent)
+    await assertPrivacy(absent, gateways, [...cids, leased!], trees)
     await assertHasLastWrites(absent)
     assert.equal(await read(absent.client.files.read('/after')), 'the upgrade')
     await assertEachHolds(peers, cids)
