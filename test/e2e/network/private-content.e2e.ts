@@ -62,7 +62,7 @@ describe('a stranger', { skip: skipWithoutStranger }, () => {
         env: { CLUSTER_EMBEDDED_ANNOUNCE: announce }
       })
       .ready()
-  /** The stranger finds a provider of the root, and fetches each block anew. */
+  /** The stranger finds a provider of the root, and fetches each block again. */
   async function assertFetches({ root, blocks }: typeof site): Promise<void> {
     await stranger.call('repo/gc')
     assert.match(await stranger.call(`routing/findprovs?arg=${root}&num-providers=1`), /"Type":4/)

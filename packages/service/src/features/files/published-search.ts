@@ -168,7 +168,7 @@ class Search {
     return exposed
   }
 
-  /** Yields the blocks of DAGs in groups, without the nodes in `seen`. It does not read blocks that cannot have links. */
+  /** Yields the blocks of DAGs in groups, without the nodes in `seen`. It does not read raw blocks. */
   async *#walk(roots: readonly Cid[], seen: NodeSet, signal: AbortSignal): AsyncGenerator<readonly Cid[]> {
     const stack = roots.map(packCid)
     while (stack.length > 0) {
