@@ -25,5 +25,5 @@ export const KNOWN_SCRIPTS: Readonly<Record<string, string>> = {
   'unpin-ends-tree': 'cluster; tree-write item=a; snapshot; tree-unpin',
   'switch-releases-kept-root': 'cluster; tree-write item=a; tree-copies copies=1',
   'pin-publishes-tree': 'cluster; sync item=tiny; snapshot-folder',
-  'collection-withdraws-nothing': 'cluster; add item=a; tree-write item=ab; rm item=a; gc'
+  'collection-withdraws-nothing': 'cluster; add item=a; tree-cp item=a; rm item=a; gc'
 }

@@ -106,6 +106,7 @@ const TREE_FEATURES: Readonly<Record<string, Feature>> = {
   },
   sharedBlocks: {
     operations: [
+      'sync',
       'tree-cp',
       'rm',
       'gc',

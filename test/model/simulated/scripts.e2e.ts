@@ -109,7 +109,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'withholds what a tree shares with a removed pin, until somebody publishes it again':
-    'cluster peers=2 keep-removed; add item=a; tree-cp item=a; tree-write item=ab path=/d/r at=2; rm item=a; gc; pin item=a; owner-pin item=a; snapshot-folder; restart lose=index; owner-pin item=a as=public; owner-unpin item=a; gc; rm item=a; restore item=a; name-point',
+    'cluster peers=2 keep-removed; add item=a; tree-cp item=a; sync item=ab path=/q at=2; rm item=a; gc; pin item=a; owner-pin item=a; snapshot-folder; restart lose=index; owner-pin item=a as=public; owner-unpin item=a; gc; rm item=a; restore item=a; name-point',
   'keeps private and public content apart in a mirror and a backup':
     'cluster mirror; add item=tiny as=private; sync item=chunk; tree-public; snapshot-folder; tree-public; tree-write path=/q; snapshot; gc; backup',
   'keeps pins and the trash while the clock of a lone server jumps':
