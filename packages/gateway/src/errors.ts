@@ -1,10 +1,14 @@
 /** Builds the gateway's error responses. They are plain text, because people read them in a browser. */
 
 import { errorMessage } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '@quorate/http'
 
 /** The `Retry-After` value for status 503 and 504. A block that could not be found may have arrived by then. */
 const RETRY_SECONDS = '10'
+
+/** An error whose message is meant for the recipient of a share, and has no CID. */
+export class ShareError extends ApiError {}
 
 export function errorResponse(error: unknown): ErrorResponse {
   const { status, code } = restErrorResponse(error)

@@ -1,6 +1,6 @@
 /**
- * What the gateway has for a caller without a token: only public blocks and public pins (decision 0108). Private content
- * is missing from this view, so the gateway answers for it exactly as for content that the cluster does not hold.
+ * What the gateway has for a caller without a token: only public blocks and public pins (decision 0108). Private
+ * content is missing from this view, so the gateway answers for it as for content that the cluster does not hold.
  */
 
 import { isWithheld } from '@quorate/client/api'

@@ -1,10 +1,14 @@
 /** Tells private pins from public pins (decision 0108). Strangers get only the content of public pins. */
 
-import type { Pin } from './pin-codec.ts'
 import { readShareId } from './share-id.ts'
-import { resemblesTreePin } from './tree-mark.ts'
+import { type Labels, resemblesTreePin } from './tree-mark.ts'
 
-type Described = Pick<Pin, 'cid' | 'name' | 'metadata' | 'private'>
+/** The fields of a pin that its privacy depends on. */
+interface Described extends Labels {
+  readonly cid: string
+  readonly private?: boolean | undefined
+  readonly isRemoved?: boolean | undefined
+}
 
 /**
  * Why a member gets no private content: its IPFS node is a Kubo, it is a storing member that no admin has allowed to
@@ -29,4 +33,4 @@ export const isPrivateByDefault = (pin: Described): boolean =>
 export const isPrivate = (pin: Described): boolean => pin.private ?? isPrivateByDefault(pin)
 
 /** Whether a pin or a claim publishes nothing, because it is private or its owner has removed it. */
-export const isWithheld = (pin: Described & Pick<Pin, 'isRemoved'>): boolean => pin.isRemoved ?? isPrivate(pin)
+export const isWithheld = (pin: Described): boolean => pin.isRemoved ?? isPrivate(pin)

@@ -3,8 +3,11 @@
  * give their own pins the same key and value. Only the claims on a CID prove whose mark it is.
  */
 
-import type { PinClaim } from './claims-codec.ts'
-import type { Pin } from './pin-codec.ts'
+/** The fields of a pin that show a mark. */
+export interface Labels {
+  readonly name: string
+  readonly metadata: Readonly<Record<string, string>>
+}
 
 /** The metadata key on the roots of a tree of files, and on content that is being uploaded into a tree. */
 export const treeMark = 'quorate-tree'
@@ -13,11 +16,11 @@ export const treeMark = 'quorate-tree'
 export const publicTreeMark = 'quorate-tree-public'
 
 /** Whether a pin has the key {@link treeMark} with a value that trees use. It may still be a user's pin. */
-export const hasTreeMark = ({ metadata }: Pick<Pin, 'metadata'>): boolean =>
+export const hasTreeMark = ({ metadata }: Pick<Labels, 'metadata'>): boolean =>
   /^(?:upload|(?:files|outer)(?::[0-9a-f]{24})?)$/.test(metadata[treeMark] ?? '')
 
 /** Whether a pin has the name and the metadata that a tree would give it. Use it where the claims are unknown. */
-export const resemblesTreePin = (pin: Pick<Pin, 'name' | 'metadata'>): boolean =>
+export const resemblesTreePin = (pin: Labels): boolean =>
   hasTreeMark(pin) &&
   Object.keys(pin.metadata).length === 1 &&
   (pin.metadata[treeMark] === 'upload'
@@ -31,8 +34,8 @@ export const resemblesTreePin = (pin: Pick<Pin, 'name' | 'metadata'>): boolean =
  * @param claims - the claims on the pin's CID. Those of owners are ignored, because a pin never shows their metadata
  */
 export const isMarkedByUser = (
-  { metadata }: Pick<Pin, 'metadata'>,
-  claims: readonly Pick<PinClaim, 'holder' | 'pin'>[]
+  { metadata }: Pick<Labels, 'metadata'>,
+  claims: readonly { readonly holder: string; readonly pin: Labels }[]
 ): boolean =>
   claims.some(
     ({ holder, pin }) =>

@@ -87,7 +87,7 @@ export const pages: readonly Page[] = [
   { file: 'api-access.md', paths: /^\/(?:tokens?|owners?|upload)\b/ },
   {
     file: 'api-cluster.md',
-    paths: /^\/(?:id|identity|version|openapi|health|peers|agent|datacenters|ipfs\/gc|monitor|mirrors|workers)\b/
+    paths: /^\/(?:id|identity|version|openapi|health|peers|agent|datacenters|ipfs\/gc|monitor|mirrors|workers|policy)\b/
   },
   { file: 'api-events.md', paths: /^\/events$/ },
   {

@@ -31,7 +31,7 @@ import {
 } from '@quorate/client'
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
-import { findUnreplaced } from './private-holders.ts'
+import { findUnreplaced } from './unreplaced-holders.ts'
 
 /**
  * Timeout for the health checks, which the peer itself stops after 16 s. Together with the two timeouts below, this

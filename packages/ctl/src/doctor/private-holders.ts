@@ -1,14 +1,11 @@
 /** The `doctor` check for members and datacenters that can give private content to strangers. */
 
-import type { AbortOptions } from '@quorate/base'
-import type { GroupMember, QuorateClient } from '@quorate/client'
-import { disclosesAll, isPrivate, type NoPrivate } from '@quorate/client/api'
+import type { GroupMember } from '@quorate/client'
+import { disclosesAll, type NoPrivate } from '@quorate/client/api'
 import type { Facts } from './facts.ts'
 import { type Finding, listNames, problem } from './finding.ts'
 
 const CHECK = 'private-holders'
-/** The search reads at most this many pins. */
-const MAX_PINS = 100_000
 
 const REMEDIES: Readonly<Record<NoPrivate, readonly [what: string, advice: string]>> = {
   kubo: [
@@ -20,26 +17,6 @@ const REMEDIES: Readonly<Record<NoPrivate, readonly [what: string, advice: strin
     'add a peer or lower the number of copies, or run "peers allow-private" for these members'
   ],
   'old-release': ['on peers of 0.26.0, which give it to strangers', 'upgrade these peers']
-}
-
-/** Returns the members that get no private content, but must keep some because nobody has taken it over. */
-export async function findUnreplaced(
-  client: Pick<QuorateClient, 'allocations'>,
-  members: readonly GroupMember[],
-  call: AbortOptions
-): Promise<readonly GroupMember[]> {
-  const barred = members.filter(({ noPrivate }) => noPrivate !== undefined)
-  if (barred.length === 0) return []
-  const full = members.filter(({ storing }) => storing === undefined)
-  const ofAll = full.every((one) => barred.includes(one)) ? full.filter(({ noPrivate }) => noPrivate === 'kubo') : []
-  const holders = new Set<string>()
-  let count = 0
-  for await (const pin of client.allocations(call)) {
-    if (isPrivate(pin) && pin.type !== 'meta-pin')
-      for (const id of pin.allocations.length > 0 ? pin.allocations : ofAll.map((one) => one.id)) holders.add(id)
-    if (++count === MAX_PINS) break
-  }
-  return barred.filter(({ id }) => holders.has(id))
 }
 
 export function privateHolders({ members, wideArea = [], agent, unreplaced = [] }: Facts): Finding[] {

@@ -3,8 +3,7 @@
 import { type BlockSource, entriesOf, packCid, unlimited, unpackCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { type DescribedEntry, EntryDescriber } from '../entry-describer.ts'
-import { quoted } from '../errors.ts'
-import { ShareError } from './share-failure.ts'
+import { quoted, ShareError } from '../errors.ts'
 
 const PAGE_ENTRIES = 200
 /** A larger folder is sorted in sections of this many entries, to limit the memory and the work for one page. */

@@ -6,12 +6,9 @@
 import { ApiError, errorCodes, isShareId } from '@quorate/client/api'
 import { retryAfter } from '@quorate/http'
 import type { FastifyReply } from 'fastify'
-import { errorResponse } from '../errors.ts'
+import { errorResponse, ShareError } from '../errors.ts'
 import { acceptedTypes } from '../request.ts'
 import { noticePage, PAGE_HEADERS, topLinkOf } from './share-page.ts'
-
-/** An error whose message is meant for the recipient of a share, and has no CID. */
-export class ShareError extends ApiError {}
 
 /** Whether the segments of a path begin with `share` and an ID. */
 export const isOfShare = ([first, id = '']: readonly string[]): boolean => first === 'share' && isShareId(id)

@@ -244,7 +244,9 @@ export class Network {
       askSources: (...request) => this.#client.ask(...request),
       // A public node needs nothing here: it asks the sources that speak only bitswap at the same time as the
       // strangers.
-      onMissed: (cid, signal) => isPublic || askSources(cid, signal),
+      onMissed: (cid, signal) => {
+        if (!isPublic) void askSources(cid, signal)
+      },
       onStored: (cid) => this.#bitswapServer.onStored(cid)
     })
     libp2p.addEventListener('peer:connect', ({ detail }) => {

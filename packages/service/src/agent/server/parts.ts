@@ -14,6 +14,7 @@ import { peersOf } from '../../cluster/consensus/member-names.ts'
 import type { RaftMembers } from '../../cluster/members/raft-members.ts'
 import { Alerts } from '../../cluster/monitor/alerts.ts'
 import { createLostWritesInformer } from '../../cluster/monitor/informers/lost-writes.ts'
+import { parsePing } from '../../cluster/monitor/informers/ping.ts'
 import { SERVICES_METRIC } from '../../cluster/monitor/informers/services.ts'
 import { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import type { Network } from '../../cluster/network/network.ts'
@@ -135,7 +136,7 @@ export async function openServerParts(
       trash,
       trashPages: (options) => state.trashPages(options),
       foundingId: () => server.founding.known()?.id,
-      onPing: (peer, value) => server.members.notePing(peer, value),
+      onPing: (peer, value) => server.members.noteNode(peer, parsePing(value)?.node),
       monitor,
       report: async (metric) => ({
         alerts: alerts.list(),

@@ -10,7 +10,6 @@ import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { DEFAULT_DATACENTER } from '@quorate/config'
 import type { Member, Members, NodeKind } from '@quorate/ports'
 import type { PeerRecord } from '../../state/access/peer-record.ts'
-import { parsePing } from '../monitor/informers/ping.ts'
 import { withPrivateRights } from './private-rights.ts'
 
 export interface RaftMembersComponents {
@@ -74,9 +73,8 @@ export class RaftMembers implements Members {
     return this.#listed.members
   }
 
-  /** Learns from a member's `ping` metric which IPFS node it has. */
-  notePing(peer: PeerIdString, value: string): void {
-    const node = parsePing(value)?.node ?? 'old-release'
+  /** Records which IPFS node a member has, according to its `ping` metric. Release 0.26.0 does not say. */
+  noteNode(peer: PeerIdString, node: NodeKind = 'old-release'): void {
     if (this.#nodes.get(peer) === node || !this.ids().includes(peer)) return
     this.#nodes.set(peer, node)
     this.#listed = undefined

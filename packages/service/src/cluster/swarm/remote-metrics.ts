@@ -7,8 +7,8 @@ export const REMOTE_NODES_METRIC = 'far_nodes'
 export const REMOTE_READERS_METRIC = 'far_readers'
 
 /**
- * For 0.26.0: a reader that gets only public blocks is listed a second time, behind this prefix. Members of that release
- * take the second entry for a node that does not exist.
+ * For 0.26.0: a reader that gets only public blocks is listed a second time, behind this prefix. Members of that
+ * release take the second entry for a node that does not exist.
  */
 export const ONLY_PUBLIC = '!'
 

@@ -1,6 +1,6 @@
 /**
  * Decides on a server whether a requested pin is private, and whether strangers may be asked for a block (decision
- * 0108). Both depend on whether the cluster holds the content only privately. Used for the pins of operators and owners.
+ * 0108). Both depend on whether the cluster holds the content only privately. Owners' pins use it too.
  */
 
 import type { AbortOptions } from '@quorate/base'

@@ -29,7 +29,8 @@ import {
 } from '../names/stored-name.ts'
 import type { StoredOwner } from '../owners/stored-owner.ts'
 import { linkedKeys, PinWrites } from '../pins/pin-writes.ts'
-import { POLICY_KEY, setRules } from '../policy/stored-policy.ts'
+import { setRules } from '../policy/policy-writes.ts'
+import { POLICY_KEY } from '../policy/stored-policy.ts'
 import {
   NAME_PREFIX,
   PEER_PREFIX,

@@ -15,7 +15,7 @@ import { merge, ownerClaimant, successorOf, supersededClaimant } from '../pins/c
 import { unmanaged } from '../pins/marks.ts'
 import { cidFromBytes, encodePin } from '../pins/pin-codec.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
-import { policyIn } from '../policy/stored-policy.ts'
+import { policyIn } from '../policy/policy-writes.ts'
 import { OWNER_PREFIX, type StateStore, type StoreWrite } from '../store/state-store.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
 import {

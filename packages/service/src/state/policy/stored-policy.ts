@@ -6,8 +6,6 @@
 import { ByteReader } from '@quorate/base'
 import { type PolicyRules, policyRuleNames, strictestRules } from '@quorate/client/api'
 import * as codec from '../codec.ts'
-import type { BatchAccess } from '../log/batch-access.ts'
-import { OUTCOME } from '../log/op-results.ts'
 import { POLICY_PREFIX } from '../store/state-store.ts'
 
 export const POLICY_KEY = `${POLICY_PREFIX}policy`
@@ -44,7 +42,7 @@ export const policyCommands = {
 
 /** Where a change comes from. Only `admin` can loosen a rule, and `files` does not overrule an admin. */
 export type RuleSource = 'admin' | 'backup' | 'files'
-type RulesChange = PolicyRules & { readonly source: string; readonly kuboPeers: readonly string[] }
+export type RulesChange = PolicyRules & { readonly source: string; readonly kuboPeers: readonly string[] }
 
 /** The list of `kuboPeers` keeps only this many of its newest entries. */
 export const MAX_KUBO_PEERS = 1024
@@ -64,22 +62,7 @@ export function changedRules(old: ClusterRules, { source, kuboPeers, ...given }:
   }
 }
 
-/** Applies `policy-set`. */
-export function setRules(batch: BatchAccess, index: number, change: RulesChange): void {
-  const policy = policyIn(batch)
-  if (policy !== undefined) putPolicy(batch, index, { ...policy, rules: changedRules(policy.rules, change) })
-}
+export const encodePolicy = (policy: StoredPolicy): Uint8Array => codec.encode(storedPolicy, policy)
 
 /** @throws {MalformedError} */
 export const decodePolicy = (record: Uint8Array): StoredPolicy => codec.decode(storedPolicy, new ByteReader(record))
-
-export function policyIn(batch: BatchAccess): StoredPolicy | undefined {
-  const record = batch.get(POLICY_KEY)
-  return record && decodePolicy(record)
-}
-
-export function putPolicy(batch: BatchAccess, index: number, policy: StoredPolicy): void {
-  const record = codec.encode(storedPolicy, policy)
-  batch.set(POLICY_KEY, record)
-  batch.chain(index, OUTCOME.policy, record)
-}

@@ -24,7 +24,8 @@ import {
 } from '../pins/claims.ts'
 import { LINEAGE, lineageFor } from '../pins/marks.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
-import { NO_RULES, policyIn, putPolicy } from '../policy/stored-policy.ts'
+import { policyIn, putPolicy } from '../policy/policy-writes.ts'
+import { NO_RULES } from '../policy/stored-policy.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
 import {
   encodePurged,

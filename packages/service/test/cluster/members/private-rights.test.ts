@@ -46,8 +46,8 @@ describe('the right to private content', () => {
     assert.deepEqual(reasons, [undefined, undefined, 'kubo', 'old-release', 'storing'])
     assert.deepEqual([holdersOf(secret, members), leastCopies(secret, members)], [['allowed', 'embedded'], 2])
     assert.deepEqual([holdersOf(published, members).length, leastCopies(published, members)], [5, 3])
-    members.notePing('old', '{"node":"embedded"}')
-    members.notePing('allowed', '{"node":"kubo"}')
+    members.noteNode('old', 'embedded')
+    members.noteNode('allowed', 'kubo')
     assert.deepEqual(holdersOf(secret, members), ['embedded', 'old'])
   })
 
