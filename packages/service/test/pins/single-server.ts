@@ -90,7 +90,7 @@ export async function openServer(t: TestContext) {
     require: (what: string) => Promise.reject(new FeatureOffError(`${what} yet`))
   } as Partial<PrivacySwitch> as PrivacySwitch
   const survey = { of: () => Promise.reject(new Error('there are no members')) }
-  const privacy = new PinPrivacy({ state, survey, privacySwitch })
+  const privacy = new PinPrivacy({ hasCopy: async () => true, state, survey, privacySwitch })
   const content = {
     finder: () => async (asked: readonly Pin[]) => asked.map(() => ({ content: 'present' as const, peers: [] })),
     releaseUnrecorded: async () => undefined,

@@ -3,8 +3,8 @@
  * that run on the leader.
  */
 
-import type { BackgroundWorker, Logger } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
+import type { AbortOptions, BackgroundWorker, Logger } from '@quorate/base'
+import type { PeerIdString, Pin } from '@quorate/client/api'
 import { clusterClock, type TrustedTime } from '@quorate/rules'
 import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
 import { keepTrustedTime, readTrustedTime } from '../../cluster/consensus/clock-file.ts'
@@ -19,7 +19,7 @@ import { SERVICES_METRIC } from '../../cluster/monitor/informers/services.ts'
 import { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import type { OpenFeatures, ServerParts } from '../../features/feature.ts'
+import type { OpenFeatures, PeerParts, ServerParts } from '../../features/feature.ts'
 import { removeClientFile } from '../../node/data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../node/data-folder/group-file.ts'
 import { isMigrated } from '../../node/data-folder/migration-file.ts'
@@ -84,7 +84,10 @@ export async function openServerParts(
   const { policy } = node.endpoints
   const init = { ...node, ...joined, policy, peerstorePeers, readyTimeoutMs, signal, onEnd, connector, allocate }
   const trusted = await readTrustedTime(config.folder, joined.bootstrap !== undefined)
-  const replicated = parts.use(await openReplicatedState(init))
+  let status: PeerParts['status'] | undefined
+  const hasCopy = async (pin: Pin, call: AbortOptions): Promise<boolean> =>
+    (await status?.survey(call).gapOf(pin)) === undefined
+  const replicated = parts.use(await openReplicatedState({ ...init, hasCopy }))
   const server = { ...replicated, allocate, isAlive, monitor, pausedFor: () => features.hooks.pausedFor() }
   const { raft, state, consensus, readiness } = server
   members = server.members
@@ -168,6 +171,7 @@ export async function openServerParts(
     openFeature: (feature, peer) => feature.onServer(peer, forFeatures),
     start(peer) {
       tracker = peer.tracker
+      status = peer.status
       parts.use(alerts.start())
       server.announce()
       const openFeeds = () => features.all.flatMap((feature) => feature.openFeed?.() ?? [])

@@ -34,7 +34,7 @@ import { nameIn } from '../../node/data-folder/group-file.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { VisibilitySurvey, type VisibilitySurveyComponents } from '../../pins/copies/visibility-survey.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
-import { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
+import { PinPrivacy, type PinPrivacyComponents } from '../../pins/requests/pin-privacy.ts'
 import { ShardClaims, type ShardClaimsComponents } from '../../pins/shards/shard-claims.ts'
 import { PRIVACY_LEVEL } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/log/ops.ts'
@@ -66,6 +66,7 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly policy: Pick<PeerPolicy, 'keepRemovedMs'>
   /** Chooses the holders of a pin that is not replicated to all peers. */
   readonly allocate: AllocatePin
+  readonly hasCopy: PinPrivacyComponents['hasCopy']
   /** The IPFS node, which reads the shard lists of IPFS Cluster's sharded content, and knows its private blocks. */
   readonly connector: ShardClaimsComponents['connector'] & VisibilitySurveyComponents['connector']
 }
@@ -127,7 +128,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const privacySwitch = parts.use(new PrivacySwitch({ ...core, servers, logger: logger('cluster') }))
   const slackMs = (): number => consensus.slackMs()
   const survey = new VisibilitySurvey({ id, members, rpc: network.rpc, connector: init.connector, slackMs })
-  const privacy = new PinPrivacy({ state, survey, members, privacySwitch })
+  const privacy = new PinPrivacy({ state, survey, members, privacySwitch, hasCopy: init.hasCopy })
   const fences = createFences(state, consensus)
   const pins = new LocalPins(
     { consensus, state, shards, changes, allocate: init.allocate, members, mayImport, fences, privacy },

@@ -29,6 +29,7 @@ export interface Peer extends Holder {
   /** The operations that the HTTP APIs call. */
   readonly api: ClusterPeer
   readonly events: ClusterEvents
+  readonly status: PeerParts['status']
   /** Starts background workers, and lists them for `quorate-ctl workers`. */
   readonly workers: Workers
   readonly metrics: Pick<MetricsExchange, 'introduce' | 'report'>
@@ -108,6 +109,7 @@ export async function createPeer(
   return {
     api,
     events,
+    status: peer.status,
     tracker,
     calls,
     workers,

@@ -29,6 +29,8 @@ export interface PinPrivacyComponents {
   /** @default every member may hold private content */
   readonly members?: Members
   readonly privacySwitch: Pick<PrivacySwitch, 'tryOn' | 'require'>
+  /** Whether a holder confirms a complete copy of a pin. */
+  readonly hasCopy: (pin: Pin, call: AbortOptions) => Promise<boolean>
 }
 
 /** The claims that a request builds on. */
@@ -103,14 +105,22 @@ export class PinPrivacy {
       return { private: own.private ?? (isPrivate(own) ? undefined : false), isForeign: own.isForeign }
     const isAsked = isShare || (options.private ?? (source !== undefined && isPrivate(source)))
     if (!isAsked && !this.#hasPrivateContent) return { private: false }
-    const holding = await this.#holdingOf(cid, call)
+    const holding = await this.#holdingOf(cid, call, isAsked)
     if (holding === 'unknown' && !isAsked) throw unknownPrivacy(cid)
     if (holding !== 'private' && !isAsked) return { private: false }
     // For 0.26.0: a share is private without saying so.
     if (isShare && !(await privacySwitch.tryOn(call))) return { private: undefined }
     await privacySwitch.require(`${cid} cannot get a private pin`, call)
     if (this.#parts.members !== undefined) requirePrivateHolder(this.#parts.members)
-    return { private: true, isForeign: holding === 'elsewhere' || undefined }
+    const isForeign = holding === 'elsewhere' || (holding === 'public' && (await this.#isUnfinished(cid, call)))
+    return { private: true, isForeign: isForeign || undefined }
+  }
+
+  /** Whether the public pin of a CID still needs blocks from strangers. */
+  async #isUnfinished(cid: CidString, call: AbortOptions): Promise<boolean> {
+    const pin = await this.#parts.state.get(cid)
+    // Without such a pin, the members may have only the blocks that somebody has read.
+    return pin?.mode !== 'recursive' || !(await this.#parts.hasCopy(pin, call))
   }
 
   get #hasPrivateContent(): boolean {
@@ -118,7 +128,8 @@ export class PinPrivacy {
     return state.policy()?.hasPrivateContent ?? state.trees().size > 0
   }
 
-  async #holdingOf(cid: CidString, call: AbortOptions): Promise<Holding> {
+  /** @param isAsked - whether the content is to be private. It may be the first such content of the cluster */
+  async #holdingOf(cid: CidString, call: AbortOptions, isAsked = false): Promise<Holding> {
     const { state, survey } = this.#parts
     const pin = await state.get(cid)
     if (pin?.mode === 'recursive' && !isWithheld(pin)) return 'public'
@@ -126,7 +137,7 @@ export class PinPrivacy {
       const { visibility } = await survey.of(cid, call)
       return visibility === 'public' ? 'public' : 'private'
     }
-    if (!this.#hasPrivateContent) return 'elsewhere'
+    if (!isAsked && !this.#hasPrivateContent) return 'elsewhere'
     const { visibility, ...turnout } = await survey.of(cid, call)
     if (visibility === 'public' || visibility === 'private') return visibility
     return visibility === 'absent' && (await this.#hasUnreachablePin(turnout)) ? 'unknown' : 'elsewhere'

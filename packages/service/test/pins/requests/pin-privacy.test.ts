@@ -23,6 +23,7 @@ async function open(t: TestContext, level = 16) {
   const world = {
     level,
     surveys: 0,
+    hasCopies: true,
     silent: new Set<string>(),
     blocks: new Map<string, Visibility>([
       [ROOT, 'private'],
@@ -45,7 +46,7 @@ async function open(t: TestContext, level = 16) {
     const answered = new Set(PEERS).difference(world.silent)
     return { visibility: world.blocks.get(cid) ?? 'absent', privateAt: [], answered, silent: world.silent }
   }
-  const privacy = new PinPrivacy({ state, survey: { of }, privacySwitch })
+  const privacy = new PinPrivacy({ state, survey: { of }, privacySwitch, hasCopy: async () => world.hasCopies })
   const pins = new LocalPins(
     { ...server, allocate: () => [PEERS[1]!], privacy },
     { replication: copies, readTimeoutMs: 60_000 }
@@ -104,6 +105,22 @@ it('lets a private pin ask strangers only for content from elsewhere', async (t)
   await switchTo(ROOT)
   assert.deepEqual([await pins.mayReveal(FOLDER), await pins.mayReveal(OUTSIDE)], [false, true])
   assert.deepEqual([await pin(OUTSIDE, { private: true }), (await state.get(OUTSIDE))!.isForeign], [true, true])
+})
+
+it('asks no stranger for the first private upload of a cluster', async (t) => {
+  const { pin, state } = await open(t)
+  assert.deepEqual([await pin(FOLDER, { private: true }), (await state.get(FOLDER))!.isForeign], [true, undefined])
+})
+
+it('lets a withdrawn pin ask strangers only if it has no complete copy yet', async (t) => {
+  const { pin, state, world } = await open(t)
+  const isForeignAfterWithdrawal = async (cid: string) => {
+    assert.deepEqual([await pin(cid), await pin(cid, { private: true })], [false, true])
+    return (await state.get(cid))!.isForeign
+  }
+  assert.equal(await isForeignAfterWithdrawal(NEXT), undefined)
+  world.hasCopies = false
+  assert.equal(await isForeignAfterWithdrawal(OUTSIDE), true)
 })
 
 it('refuses to guess while all holders of a private pin are silent', async (t) => {
