@@ -112,6 +112,14 @@ describe('private content', () => {
     await untilServed(source, draft)
   })
 
+  it('is published by a name although its blocks are still public as garbage', async () => {
+    const { client } = source
+    const cid = await add(client, 'moved into the tree', { noPin: true })
+    await ctl(source, 'files', 'cp', `/ipfs/${cid}`, '/moved')
+    await client.names.create('moved')
+    assert.match((await client.names.publish('moved', cid)).warning ?? '', /now has a public pin/)
+  })
+
   it('is not published by a follow of a name that points to it', async () => {
     const { client } = source
     const cid = await add(client, 'withdrawn')

@@ -86,7 +86,7 @@ function onEveryPeer(peer: Peer, ownNames: OwnNames, series: SeriesParts): Featu
   const ownerParts = { ...peer, series }
   return {
     api: {
-      names: publishingContent(guardNames(ownNames, contents, refuseIfReadOnly), peer),
+      names: publishingContent(guardNames(ownNames, contents, refuseIfReadOnly), { ...peer, contents }),
       follows: guardFollows(series.follows, refuseIfReadOnly),
       versions: versionOperations({
         ...peer,

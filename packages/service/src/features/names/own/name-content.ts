@@ -87,6 +87,14 @@ export class NameContents {
     return names.map((name) => (contents.has(name.id) ? { ...name, content: contents.get(name.id) } : name))
   }
 
+  /** Whether a partial search finds a block in a private pin, and in no public pin. */
+  async isOnlyInPrivatePins(cid: CidString): Promise<boolean> {
+    const root = parseCid(cid)
+    const isIn = async (isSearched: (pin: Pin) => boolean): Promise<boolean> =>
+      typeof (await this.#scan([root], isSearched)).places.get(blockKey(root)) === 'object'
+    return (await isIn(isPrivate)) && !(await isIn((pin) => !isPrivate(pin)))
+  }
+
   /**
    * Checks the content of each name that has a value.
    *
@@ -181,7 +189,10 @@ export class NameContents {
    * @returns `places` maps the `blockKey` of a block to a pin that contains it, or to `nowhere` if no member has the
    *   block. `isComplete` is false if some pins were not searched
    */
-  async #scan(roots: readonly CID[]): Promise<{ places: Map<string, Pin | 'nowhere'>; isComplete: boolean }> {
+  async #scan(
+    roots: readonly CID[],
+    isSearched: (pin: Pin) => boolean = () => true
+  ): Promise<{ places: Map<string, Pin | 'nowhere'>; isComplete: boolean }> {
     const { pins, blocks } = this.#parts
     const signal = AbortSignal.timeout(STEP_MS)
     const places = new Map<string, Pin | 'nowhere'>()
@@ -214,7 +225,7 @@ export class NameContents {
       for await (const pin of pins.list({ signal })) {
         signal.throwIfAborted()
         if (wanted.size === 0 || !isComplete) break
-        if (pin.mode === 'recursive' && pin.type !== 'meta-pin') meet(parseCid(pin.cid), pin, true)
+        if (pin.mode === 'recursive' && pin.type !== 'meta-pin' && isSearched(pin)) meet(parseCid(pin.cid), pin, true)
         if (open.size >= BLOCKS_AT_ONCE) await readOpen()
       }
       await readOpen()

@@ -18,9 +18,10 @@ import type { ClusterPeer, OwnNames } from '@quorate/ports'
 import { ownerIn, withoutOwner } from '@quorate/rules'
 import { isExpired } from '../../../pins/requests/local-pins.ts'
 import type { Peer } from '../needs.ts'
+import type { NameContents } from './name-content.ts'
 import { valueIn } from './signing.ts'
 
-type Parts = Pick<Peer, 'api' | 'pins' | 'refusing'>
+type Parts = Pick<Peer, 'api' | 'pins' | 'refusing'> & { readonly contents: Pick<NameContents, 'isOnlyInPrivatePins'> }
 
 /** Wraps `OwnNames.publish`. The name changes first, so that a refused change publishes nothing. */
 export const publishingContent = (names: OwnNames, parts: Parts): OwnNames => ({
@@ -67,7 +68,11 @@ async function publishContent(parts: Parts, label: string, cid: CidString, call:
   const isOwn = (holder: string): boolean => holder === (ownerIn(label) === undefined ? 'operators' : 'owner')
   const own: Pin | undefined = claims.find(({ holder, pin }) => isOwn(holder) && !isExpired(pin))?.pin
   const isWithheld = own !== undefined && isPrivate(own)
-  if (!isWithheld && (await parts.pins.mayReveal(cid, call))) return undefined
+  if (!isWithheld && claims.some(({ pin }) => pin.mode === 'recursive' && !isPrivate(pin) && !isExpired(pin)))
+    return undefined
+  // A block that is public only as garbage, or as a copy of outside content, would not stay available to strangers.
+  if (!isWithheld && (await parts.pins.mayReveal(cid, call)) && !(await parts.contents.isOnlyInPrivatePins(cid)))
+    return undefined
   const options = own ?? { ...defaultPinOptions, name: withoutOwner(label) }
   await pins.pin(cid, { ...options, mode: 'recursive', pinUpdate: undefined, private: false }, call)
   const what = own === undefined ? 'was private, and now has a public pin' : 'had a private pin, which is now public'
