@@ -19,6 +19,7 @@ import {
   unpackCid
 } from '@quorate/ipfs/dag'
 import type { ShardedFolder } from '@quorate/ipfs/edit'
+import type { Pins } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { hashNamed } from './codec-names.ts'
 import {
@@ -52,7 +53,7 @@ interface Block {
   readonly bytes: Uint8Array
 }
 
-export function objectCommands(parts: CommandParts): Commands {
+export function objectCommands(parts: CommandParts & { readonly pins?: Pick<Pins, 'mayReveal'> }): Commands {
   const { connector } = parts
   const cidAt = async (call: ProxyCall, at: number): Promise<CID> =>
     (await pathEnd(connector, call, call.args[at]!)).cid
@@ -61,6 +62,10 @@ export function objectCommands(parts: CommandParts): Commands {
     if (names.length > MAX_DEPTH) throw new BadRequestError(`the name has more than ${MAX_DEPTH} parts`)
     if (child !== undefined && names.at(-1) === '') throw new BadRequestError('cannot create link with no name')
     const { read, allowance = unlimited } = blocksOf(connector, call)
+    const root = await cidAt(call, 0)
+    // A public folder would publish the private content that it links to, as soon as it is pinned.
+    const mayReveal = async (cid: CID | undefined) => cid && (await parts.pins?.mayReveal(cid.toString(), call))
+    const isPublic = (await mayReveal(root)) !== false && (await mayReveal(child)) !== false
     let openShards: ((cid: CID) => Promise<ShardedFolder>) | undefined
     /** Returns what the link that leads to `old` must point to after the patch, or undefined if it is removed. */
     async function patched(old: CID | undefined, rest: readonly string[]): Promise<Block | undefined> {
@@ -77,7 +82,7 @@ export function objectCommands(parts: CommandParts): Commands {
       const below = await patched(await folder.get(name), rest)
       const made = await folder.set(name, below && { cid: below.cid, dagBytes: dagBytesOf(below) })
       const blocks = made.map(({ cid, bytes }) => ({ cid: parseCid(cid), bytes }))
-      for (const block of blocks) await storeBlock(parts, block, false, call.signal)
+      for (const block of blocks) await storeBlock(parts, block, false, call.signal, isPublic)
       return blocks.at(-1)!
     }
     /**
@@ -102,10 +107,10 @@ export function objectCommands(parts: CommandParts): Commands {
       const bytes = await recode(call, { ...job, patch: { name: name!, link } })
       const made = cidOf(bytes, DAG_PB, hashNamed(String(cid?.multihash.code ?? 'sha2-256')))
       const block = { cid: cid?.version === 1 ? made : made.toV0(), bytes }
-      await storeBlock(parts, block, false, call.signal)
+      await storeBlock(parts, block, false, call.signal, isPublic)
       return block
     }
-    return { Hash: call.cidText((await edit(await cidAt(call, 0), names)).cid) }
+    return { Hash: call.cidText((await edit(root, names)).cid) }
   }
   return {
     'object/patch/add-link': command({

@@ -77,13 +77,14 @@ export async function storeBlock(
   { peer, connector }: CommandParts,
   { cid, bytes }: { readonly cid: CID; readonly bytes: Uint8Array },
   isPinned: boolean,
-  signal: AbortSignal
+  signal: AbortSignal,
+  isPublic = true
 ): Promise<void> {
   // Throw if the block's links cannot be decoded, because no peer could ever complete its pin.
   if (isPinned) packedLinksOf(cid, bytes)
   const { owned } = peer.content
-  if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal })
-  const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic: true })
+  if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal, isPublic })
+  const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic })
   try {
     if (isPinned) await peer.pins.pin(cid.toString(), { ...defaultPinOptions, private: false }, { signal })
     else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })

@@ -126,7 +126,7 @@ export interface OwnedContent {
    * Stores a block and claims it for the owner. With `isPinned`, the whole DAG below the block is pinned. Otherwise
    * only the block itself is kept, for one hour.
    */
-  putBlock(block: IpfsBlock, isPinned: boolean, call?: AbortOptions): Promise<void>
+  putBlock(block: IpfsBlock, isPinned: boolean, call: AbortOptions & { readonly isPublic: boolean }): Promise<void>
   /**
    * Opens an upload whose blocks the caller stores and claims itself.
    *

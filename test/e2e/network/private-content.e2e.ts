@@ -215,6 +215,24 @@ describe('a stranger', { skip: skipWithoutStranger }, () => {
     await cluster.assertWithheld([one, two])
   })
 
+  it('loses a withdrawn pin at a peer that has only cached it, when a collection has run', async () => {
+    await write(one, 'withdrawn')
+    const onOne = `--rmin 1 --rmax 1 --allocations ${await idOf(one)}`
+    const cid = await ctl(one, `add -Q --wait ${onOne} withdrawn`)
+    cluster.allow([cid])
+    assert.equal((await stranger.get(two, [`/ipfs/${cid}`]))[0]!.status, 200)
+    await ctl(one, `pin add --wait --private ${onOne} ${cid}`)
+    await call(one, 'POST', `${REST}/ipfs/gc`)
+    await untilNotServed([cid])
+  })
+
+  it('gets nothing through a patched copy of a private folder', async () => {
+    const { root } = await newFolder('/patched')
+    const { Hash } = JSON.parse(await call(one, 'POST', `${PROXY}/object/patch/rm-link?arg=${root}&arg=a`))
+    assert.match(await two.run(`quorate-ctl pin add --wait ${Hash} 2>&1`), /is pinned privately/)
+    await cluster.assertWithheld([two])
+  })
+
   it('gets a private pin to which an IPNS name points', async () => {
     const folder = await newFolder('/blog')
     await ctl(one, `pin add --wait ${folder.root}`)

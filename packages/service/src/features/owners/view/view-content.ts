@@ -88,12 +88,12 @@ export function ownerContent(
     },
 
     owned: {
-      async putBlock(block, isPinned, call = {}) {
+      async putBlock(block, isPinned, { isPublic, ...call }) {
         refuseIfReadOnly()
         using room = await rooms.open(owner, call)
         const upload = new OwnerUpload(parts, room, { noPin: !isPinned, format: 'unixfs' }, call)
         await upload.admit(block)
-        const stored = await connector.putBlocks(ReadableStream.from([block]), { ...call, isPublic: true })
+        const stored = await connector.putBlocks(ReadableStream.from([block]), { ...call, isPublic })
         try {
           await upload.keepBlock(block.cid)
         } finally {
