@@ -34,10 +34,12 @@ import {
 } from '@quorate/http'
 import { markOnlyUse, ReadGuard, returnPiece } from '@quorate/ipfs/dag'
 import type { BackupApi } from '@quorate/ports'
+import { isOwnersContent } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import { readFrames } from '../../api/rest/frames.ts'
 import type { RestApiComponents } from '../../api/rest/rest-api.ts'
 import { restoreNames, saveNames } from './saved-names.ts'
+import { readLine } from './saved-pins.ts'
 
 /**
  * A caller that reads no blocks for this long is disconnected, because the number of concurrent block requests is
@@ -69,7 +71,12 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
     await refuseIfOwners(sender, signal)
     async function* texts(): AsyncGenerator<string> {
       yield encodeLine(pinsetHeadCodec, pinset)
-      for await (const lines of pinset.lines()) if (lines.length > 0) yield `${lines.join('\n')}\n`
+      for await (const lines of pinset.lines()) {
+        // A mirror may hold the private content of another datacenter's owners.
+        if (!isOwnAdmin(sender) && lines.some((line) => isOwnersContent(readLine(line).pin)))
+          throw ownersRefusal(sender)
+        if (lines.length > 0) yield `${lines.join('\n')}\n`
+      }
     }
     const failed = await answerLines(reply.raw, headersOf(reply), whileAdmitted(sender, texts()), signal)
     if (failed !== undefined) server.report(request, failed.error)
@@ -156,7 +163,7 @@ function ownersRefusal(sender: Sender | undefined): ApiError {
   const who = sender?.name ? `${sender.name} has` : 'requests without credentials have'
   return new ApiError(
     'role-missing',
-    `the cluster has owners, so a backup or an export needs the role admin, and ${who} the role ${sender?.role}`
+    `the cluster has owners or their content, so a backup or an export needs the role admin, and ${who} the role ${sender?.role}`
   )
 }
 
