@@ -3,7 +3,14 @@
  * any content. Its APIs close last, because the restore may have no credentials.
  */
 
-import { type ClusterPolicy, formatDuration, type PolicyRules, policyRulesCodec } from '@quorate/client/api'
+import {
+  type ClusterPolicy,
+  formatDuration,
+  type PolicyRules,
+  policyKeys,
+  policyRuleNames,
+  policyRulesCodec
+} from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
 import type { Manifest } from '../format/manifest.ts'
 import type { RestoreDestination } from '../ports.ts'
@@ -26,7 +33,7 @@ const SKIP = 'To restore without the policy of the backup, add --skip-policy'
 export async function restorePolicy(
   { policy: cluster }: RestoreDestination,
   { extras }: Manifest,
-  { skipsPolicy, onAdminToken }: PolicyOptions,
+  { skipsPolicy, onAdminToken, select = [] }: PolicyOptions & { readonly select?: readonly string[] | undefined },
   signal: AbortSignal
 ): Promise<{ readonly notes: readonly string[]; finish(): Promise<readonly string[]> }> {
   const saved = skipsPolicy === true || extras.policy === undefined ? {} : policyRulesCodec.decode(extras.policy)
@@ -35,6 +42,12 @@ export async function restorePolicy(
     throw new BackupError(`this destination cannot obey the policy of the backup. ${SKIP}`, 'bad-request')
   const current = await cluster.get(signal)
   const isStricter = (name: keyof PolicyRules): boolean => Number(saved[name] ?? 0) > Number(current[name] ?? 0)
+  const overruled = policyRuleNames.find((name) => isStricter(name) && current.chosen[name] !== undefined)
+  if (select.length > 0 && overruled !== undefined)
+    throw new BackupError(
+      `the backup has a stricter setting of ${policyKeys[overruled]} than an admin has chosen for this cluster. Change it with \`quorate-ctl policy set\`. ${SKIP}`,
+      'bad-request'
+    )
   if (isStricter('isPrivate')) refuseKubo(current)
 
   const notes: string[] = []

@@ -36,6 +36,13 @@ it('leaves a cluster alone that is strict enough, or if the policy is skipped', 
   assert.deepEqual(await stepsFor({}, { skipsPolicy: true }), ['content'])
 })
 
+it('does not overrule an admin for the sake of a few pins', async () => {
+  const [chosen, options] = [{ isPrivate: false }, { select: ['photos'] } as PolicyOptions]
+  await assert.rejects(stepsFor({ chosen }, options), /an admin has chosen.*--skip-policy/)
+  assert.equal((await stepsFor({}, options))[0], 'private')
+  assert.equal((await stepsFor({ chosen }))[0], 'private')
+})
+
 it('gives the content of a private cluster only to a Kubo that was admitted', async () => {
   const members = [{ id: 'a', name: 'one', hasKubo: true, error: '' }]
   await assert.rejects(stepsFor({ members }), /--admit-kubo a/)
