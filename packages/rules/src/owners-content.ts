@@ -9,6 +9,9 @@ import { isPrivate, type Pin } from '@quorate/client/api'
 /** The name of a private pin that only owners claim. */
 export const OWNERS_PRIVATE_PIN = 'private content of an owner'
 
+/** Whether a pin shows no name that a user has chosen, like every pin that only owners claim. */
+export const isUnnamed = ({ name }: Pick<Pin, 'name'>): boolean => name === '' || name === OWNERS_PRIVATE_PIN
+
 const NAMES: ReadonlySet<string> = new Set([
   OWNERS_PRIVATE_PIN,
   'files of an owner',

@@ -7,6 +7,7 @@
 import { Deadline } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import { isLeafCodec, parseCid } from '@quorate/ipfs/dag'
+import { isUnnamed } from '@quorate/rules'
 import type { PredecessorOf } from '../../pins/tracker/run.ts'
 import { ownerOf } from '../../state/pins/claims.ts'
 import type { ServerCalls, ServerParts } from '../feature.ts'
@@ -22,7 +23,7 @@ const PAUSE_MS = 10_000
 
 /** Whether the pin has links, and looks like one that only owners claim. */
 const mayFollow = ({ cid, mode, name, metadata }: Pin): boolean =>
-  mode === 'recursive' && name === '' && Object.keys(metadata).length === 0 && !isLeafCodec(parseCid(cid))
+  mode === 'recursive' && isUnnamed({ name }) && Object.keys(metadata).length === 0 && !isLeafCodec(parseCid(cid))
 
 async function predecessorIn(state: State, cid: CidString): Promise<CidString | undefined> {
   const claims = (await state.claims(cid))?.claims.toSorted((a, b) => b.pin.timestampMs - a.pin.timestampMs) ?? []

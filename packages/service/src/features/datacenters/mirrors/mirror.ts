@@ -32,7 +32,7 @@ import {
 } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Pins, PinsetChange } from '@quorate/ports'
-import { clusterClock, isEndedShare, withShareEnded } from '@quorate/rules'
+import { clusterClock, isEndedShare, isUnnamed, withShareEnded } from '@quorate/rules'
 import { compareCids } from '../../../state/pins/cid-order.ts'
 import { type MirrorPosition, orphanAlert } from './mirrors-metric.ts'
 import { copyOf, isSelected, type MirrorSource, planSteps } from './plan.ts'
@@ -251,7 +251,8 @@ export class Mirror {
       if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
       const mustAsk = this.#isShare(their) || this.#mayBeTree(their)
       if (!mustAsk && this.#steps(source, cid, their, our).length === 0) continue
-      if (our === undefined && their?.name === '' && unnamed.length < MAX_SUCCESSORS) unnamed.push(cid)
+      if (our === undefined && their !== undefined && isUnnamed(their) && unnamed.length < MAX_SUCCESSORS)
+        unnamed.push(cid)
       if (their === undefined && removed.size < MAX_SUCCESSORS) removed.add(cid)
       else different.set(cid, their)
       if (different.size < GROUP_PINS) continue

@@ -6,6 +6,7 @@
 
 import { BoundedMap } from '@quorate/base'
 import type { CidString, Pin, PinClaims } from '@quorate/client/api'
+import { isUnnamed } from '@quorate/rules'
 
 /**
  * Maximum number of remembered successors. Beyond it the oldest entries are evicted, and their copies are removed
@@ -36,7 +37,7 @@ export class Successors {
   noteCompared(pin: Pin, isNew: boolean): void {
     const { cid, name } = pin
     this.notePinned(pin)
-    if (isNew && name !== '' && name.length <= MAX_NAME_LENGTH) this.#byName.set(name, cid)
+    if (isNew && !isUnnamed(pin) && name.length <= MAX_NAME_LENGTH) this.#byName.set(name, cid)
   }
 
   /**
@@ -59,7 +60,7 @@ export class Successors {
     const chain = new Set([cid])
     // Iterating a Set also visits the entries that are added during the loop, so this follows the whole chain.
     for (const one of chain) chain.add(this.#byCid.get(one) ?? one)
-    chain.add(this.#byName.get(name) ?? cid).delete(cid)
+    chain.add(this.#byName.get(isUnnamed({ name }) ? '' : name) ?? cid).delete(cid)
     for (const successor of chain) if (await isWanted(successor)) return successor
     return undefined
   }
