@@ -6,18 +6,16 @@ import { client, gatewayLink } from './api.ts'
 import { CopyLinkButton, DownloadButton } from './content-actions.tsx'
 import { copyText, Dialog, reporting, showError, showNotice } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
-import { later } from './later.tsx'
 import { followCopies, refresh } from './live.ts'
 import { Failure } from './parts.tsx'
 import { changePin, removePin } from './pin-changes.ts'
 import { ChangeCopies, ClaimNote, copiesWanted, type Factors, PublishPin, RenamePin } from './pin-dialogs.tsx'
 import { copiesOf, failuresOf, isInternal } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
+import { Preview } from './preview.tsx'
 import { go, linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
 import { CopyState } from './status.tsx'
-
-const Preview = later('Preview', 'div')
 
 export function PinDetails({ cid }: { readonly cid: string }) {
   const list = { ...route.value, cid: '' }

@@ -8,7 +8,6 @@ import { FileChooser } from './file-input.tsx'
 import { later } from './later.tsx'
 import { overview } from './live.ts'
 import { asSentence, Field, Filters } from './parts.tsx'
-import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
 import { type Selection, SelectionBar } from './pin-selection.tsx'
@@ -17,6 +16,7 @@ import { may } from './session.ts'
 import { Usage } from './usage.tsx'
 
 const PinBrowser = later('PinBrowser')
+const PinDetails = later('PinDetails', 'div')
 
 export const Pins = () => (route.value.cid !== '' && route.value.path !== '' ? <PinBrowser /> : <PinOverview />)
 
