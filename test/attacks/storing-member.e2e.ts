@@ -138,6 +138,7 @@ describe('a member that only stores, and says what it likes', () => {
           'Cluster.joinClient',
           'Cluster.membership',
           'Erasures.listed',
+          'Ipfs.publish',
           'Monitor.push',
           'Peer.duplicates',
           'Peer.info'

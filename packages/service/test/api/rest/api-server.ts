@@ -19,6 +19,8 @@ const owner = { name: 'blog', quotaBytes: 10, maxPins: 0, maxCopies: 0, createdM
 export const peerA = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
 export const peerB = '12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5'
 
+const policy = async () => ({ chosen: {}, kuboPeers: [], members: [] })
+
 export const examplePin: Pin = {
   ...defaultPinOptions,
   cid: cidV1,
@@ -119,7 +121,6 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     names: {} as ClusterPeer['names'],
     files: {} as ClusterPeer['files'],
     trees: {} as ClusterPeer['trees'],
-    policy: {} as ClusterPeer['policy'],
     owners: {
       list: () => ReadableStream.from([[owner]]),
       get: async () => owner,
@@ -140,6 +141,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       identity: async () => ({ clusterId: 'c1', founding: { id: 'f1', foundedAtMs: 1000 } }),
       decide: async () => undefined
     },
+    policy: { get: policy, set: policy },
     takedown: {
       search: () => ReadableStream.from([{ found: [], searched: 1, total: 1, unasked: [], done: true }]),
       erase: () => ReadableStream.from([{ removed: [], erasedAt: [], outstanding: [], done: true }])
@@ -219,6 +221,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     workers: async () => [],
     blocks: { read: () => listOf() },
     backup: {
+      preparePrivacy: async () => [],
       pinset: async () => ({
         cluster: 'c',
         index: 7,

@@ -22,7 +22,7 @@ interface Schema {
 
 /** Routes that need a body, a group of nodes, the names, a tree or the events, or whose answer does not end. */
 const skipped =
-  /^(add|pinMany|peerAdd|events|agent|members|join|leave|forceLeave|log|reload|datacenters|healthReachability|token|userToken|invit|admit|name|upload|(begin|cancel)Upload|download|contentIpns|owner(Create|Set)|denial(Add|Remove|Resolve|Variants)|erase|ownOwner|files|sync|openVersion|versionPart|publishVersion|rollBack|follow|unfollow|backup(Blocks|Names|Owners|Stored|Restore))/i
+  /^(add|pinMany|peerAdd|events|agent|members|join|leave|forceLeave|log|reload|datacenters|healthReachability|token|userToken|invit|admit|name|upload|(begin|cancel)Upload|download|contentIpns|owner(Create|Set)|denial(Add|Remove|Resolve|Variants)|erase|policySet|ownOwner|files|sync|openVersion|versionPart|publishVersion|rollBack|follow|unfollow|backup(Blocks|Names|Owners|Publish|Stored|Restore))/i
 const samples: Readonly<Record<string, string>> = { cid: cidV1, peer: peerA, name: 'ping', path: cidV1, kind: 'tokens' }
 /** `/ls` gets an empty directory that is inlined in its CID. */
 const queryFor = (path: string): string =>

@@ -50,6 +50,7 @@ async function world(
   } as unknown as Network
   const config = {
     folder,
+    ipfsConnector: { kind: 'embedded' },
     cluster: { peername: 'n', startJoin: [], retryJoin: [], dialPeerTimeoutMs: 1_000 },
     consensus: {
       raft: { dataFolder: raftFolder, initPeerset, bootstrapExpect: 0, backupsRotate: 3, waitForLeaderTimeoutMs: 1_000 }

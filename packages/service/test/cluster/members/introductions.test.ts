@@ -198,7 +198,14 @@ describe('a joiner', () => {
       [
         peer('c'),
         'Cluster.join',
-        { peername: 'n', datacenter: 'dc1', session, addresses: ['/ip4/127.0.0.1/tcp/7'], incarnation }
+        {
+          peername: 'n',
+          datacenter: 'dc1',
+          session,
+          addresses: ['/ip4/127.0.0.1/tcp/7'],
+          incarnation,
+          hasKubo: undefined
+        }
       ]
     ])
   })
