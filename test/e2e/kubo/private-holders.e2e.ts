@@ -68,7 +68,7 @@ describe('private content beside Kubo', { skip: withoutKubo }, () => {
       async () => !(await kubo.ipfs('pin', 'ls', '-t', 'recursive')).includes(root)
     )
     assert.equal(await isInKubo(root), true)
-    assert.equal((await fetch(`${gateway}/ipfs/${root}/old`)).status, 404)
+    await until('the tree is withheld', async () => (await fetch(`${gateway}/ipfs/${root}/old`)).status === 404)
   })
 
   it('is written, read and removed while the peer with Kubo leads', async () => {

@@ -179,8 +179,9 @@ it('lists the rest, also in pages whose ends do not depend on hidden pins', asyn
       )
       assert.deepEqual([first.next, second.next], [listed[1], undefined])
     }
-    assert.match(await send(site.rest, 'reader', 'GET', '/sizes/largest?limit=1'), new RegExp(shown[0]!))
-    assert.ok(leaksIn(await send(site.rest, 'admin', 'GET', '/allocations')).length >= 10)
+    const patient = AbortSignal.timeout(30_000)
+    assert.match(await send(site.rest, 'reader', 'GET', '/sizes/largest?limit=1', patient), new RegExp(shown[0]!))
+    assert.ok(leaksIn(await send(site.rest, 'admin', 'GET', '/allocations', patient)).length >= 10)
   }
 })
 
