@@ -72,6 +72,7 @@ const REQUIRED = Object.entries({
   to: '/b',
   mode: '644',
   period: '0',
+  public: 'true',
   at: '2026-01-01T00:00:00Z'
 })
 

@@ -263,7 +263,10 @@ export class Pinner {
       const { bytes, added }: FetchedDag = await (received ??
         fetcher.fetchAll(pin, fetch, signal, report, { move, isSmall, onStored }))
       if (received !== undefined && isPublic) await this.#publishAll(received.links.cids())
-      if (skipsPrivate) await fetcher.fetchAll(pin, fetch, signal, report, { onStored })
+      // The second walk counts from zero, and the progress must not go back.
+      const reportAgain = (walked: Partial<PinProgress>): void =>
+        report({ blocks: Math.max(progress.blocks, walked.blocks ?? 0) })
+      if (skipsPrivate) await fetcher.fetchAll(pin, fetch, signal, reportAgain, { onStored })
       signal.throwIfAborted()
       const isRootHere = blocks.has(cid) || builtInBytes(cid) !== undefined
       const isExplained = blocks.losses !== losses || blocks.mark !== since

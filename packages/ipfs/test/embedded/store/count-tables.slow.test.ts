@@ -87,7 +87,7 @@ class Holder {
   }
 
   /** @returns the last progress */
-  async pin({ cid }: IpfsBlock, hint: Partial<NodePinOptions> = { lineage: 'tree' }, signal = never) {
+  async pin({ cid }: IpfsBlock, hint: Partial<NodePinOptions> = { lineage: 'tree', isPrivate: true }, signal = never) {
     let last: PinProgress | undefined
     await this.ipfs.pinner.pin(cid, { mode: 'recursive', ...hint }, signal, (progress) => {
       assert.ok(progress.blocks >= (last?.blocks ?? 0))
