@@ -352,8 +352,11 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     const state: ClusterEvent = { type: 'state', pins: 1, leader: peers[0]!.id, members: [], alerts: [] }
     const answers = [[state, stats(1_000)], [stats(20_000)]]
     const tab = await page.context().newPage()
+    const firstRead = tab.waitForRequest(`**/allocations/${cid}`)
     await tab.route('**/events?*', async (route) => {
       const events = answers.shift()
+      // The code for the details of a pin is loaded late.
+      if (answers.length === 0) await firstRead
       const body = events?.map((event) => `data: ${encodeJson(clusterEventCodec.encode(event))}\n\n`).join('')
       // Later requests get no answer.
       if (body !== undefined) await route.fulfill({ body })
