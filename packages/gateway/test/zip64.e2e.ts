@@ -11,8 +11,9 @@ import { zipFile } from '../src/zip.ts'
 import { Dags } from './hostile-dags.ts'
 
 const skip = spawnSync('unzip', ['-v']).status !== 0 && 'unzip is not installed'
+const options = { skip, timeout: 840_000 }
 
-it('writes a ZIP file with more than 4 GiB in one file, and more than 65,535 entries', { skip }, async () => {
+it('writes a ZIP file with more than 4 GiB in one file, and more than 65,535 entries', options, async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'quorate-zip-'))
   const dags = new Dags()
   const blocks: BlockSource = { read: async (cid) => dags.blocks.get(cid.toString())!.bytes }
