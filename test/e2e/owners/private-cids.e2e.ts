@@ -105,7 +105,7 @@ async function plant(): Promise<void> {
     await noteRoots()
   }
   const { cid } = await bob.files.stat('/folder')
-  hidden.add((await createShare(bob, { cid, path: '/folder' })).id)
+  hidden.add((await createShare(bob, { cid, path: '/folder' })).pin)
   await bob.pin(cid)
   for (const text of ['first', 'second', 'third']) hidden.add(await add('bob', text.repeat(1000), { private: true }))
   hidden.add(await add('bob', 'not pinned', { private: true, noPin: true }))
