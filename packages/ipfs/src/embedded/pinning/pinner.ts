@@ -105,8 +105,11 @@ export class Pinner {
     // A lease leaves a public pin public, because its write may fail. A public pin that was cancelled or removed has
     // left only its labels.
     const wasPublic = (): boolean => pins.isPublic(cid) || blocks.labels.get(blockKey(cid)) === 'public'
-    if (options.isPrivate === true && options.withLease === undefined && wasPublic()) await publicity.withdraw(cid)
+    const withdraws = options.isPrivate === true && options.withLease === undefined
+    if (withdraws && wasPublic()) await publicity.withdraw(cid)
     await this.#pin(cid, options, signal, onProgress)
+    // The fetch of a cancelled public pin may still have been running, and a withdrawal spares its blocks.
+    if (withdraws && wasPublic()) await publicity.withdraw(cid)
   }
 
   async #pin(
@@ -231,7 +234,11 @@ export class Pinner {
     // The branches that the walk skips are public only if the previous version is.
     const skipsPrivate = isPublic && from !== undefined && !(pins.get(from) === 'recursive' && pins.isPublic(from))
     const published = !isPublic ? [] : from === undefined || skipsPrivate ? [pin] : [pin, { ...pin, cid: from }]
-    const onStored = isPublic ? (block: CID): void => publicity.publish(block) : undefined
+    const publish = (block: CID): void => {
+      // A fetch can outlive its pin, which may have become private.
+      if (!wanted.aborted) publicity.publish(block)
+    }
+    const onStored = isPublic ? publish : undefined
     let isWritten = false
     const work = async (): Promise<void> => {
       const { origins = [], isAtRemote = false, isSmall = false, withLease } = options
