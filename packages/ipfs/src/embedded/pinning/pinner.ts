@@ -280,7 +280,6 @@ export class Pinner {
       invariant(isRootHere || isExplained, () => `${cid} was about to be pinned without its root block`)
       const checkSynced = blocks.syncCheck('their copy is acknowledged')
       const write = (changes: readonly Change[]): Promise<void> => {
-        // The blocks of a cancelled version are announced too, because the next version will skip them.
         if (isPublic) this.#parts.onFetched(pin, skipsPrivate ? undefined : added)
         isWritten = !wanted.aborted
         // A direct pin replaces a recursive one.

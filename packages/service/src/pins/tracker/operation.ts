@@ -14,6 +14,7 @@
 
 import { ByteReader, ByteWriter, backoffMs } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
+import { isWithheld } from '@quorate/client/api'
 import { PARTS_UNTIL } from '../../state/pins/marks.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 
@@ -188,6 +189,7 @@ export function sameWork(a: Operation, b: Operation): boolean {
     a.kind === b.kind &&
     (a.kind === 'unpin' ||
       (a.pin.mode === b.pin.mode &&
+        isWithheld(a.pin) === isWithheld(b.pin) &&
         a.isRepair === b.isRepair &&
         a.pin.pinUpdate === b.pin.pinUpdate &&
         PARTS_UNTIL in a.pin.metadata === PARTS_UNTIL in b.pin.metadata &&
