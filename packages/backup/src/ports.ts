@@ -149,7 +149,7 @@ export interface RestoreDestination {
    * @returns why the cluster cannot keep pins private, if it cannot
    */
   preparePrivacy?(signal: AbortSignal): Promise<string | undefined>
-  /** Publishes those of the pins that an earlier restore has made private. @returns their number */
+  /** Publishes each given pin that an earlier restore has made private, and returns their number. */
   publish?(pins: readonly SavedStamp[], signal: AbortSignal): Promise<number>
   /** Returns, for each line, whether the cluster has both that pin and its content. */
   has(lines: readonly string[], signal: AbortSignal): Promise<readonly boolean[]>

@@ -147,7 +147,7 @@ export class BackupCalls {
   }
 
   /**
-   * Publishes those of the pins that an earlier restore has made private, and that nobody has changed since.
+   * Publishes each given pin that an earlier restore has made private, unless it was changed afterwards.
    *
    * @param pins - at most `backupLimits.cids`
    * @returns how many were published

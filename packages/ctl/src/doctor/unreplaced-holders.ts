@@ -7,7 +7,7 @@ import { isPrivate } from '@quorate/client/api'
 /** The search reads at most this many pins. */
 const MAX_PINS = 100_000
 
-/** Returns the members that get no private content, but must keep some because nobody has taken it over. */
+/** Returns the members that may not hold private content, but still have a copy that no other member has replaced. */
 export async function findUnreplaced(
   client: Pick<QuorateClient, 'allocations'>,
   members: readonly GroupMember[],
