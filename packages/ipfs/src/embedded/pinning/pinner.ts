@@ -106,10 +106,10 @@ export class Pinner {
     // left only its labels.
     const wasPublic = (): boolean => pins.isPublic(cid) || blocks.labels.get(blockKey(cid)) === 'public'
     const withdraws = options.isPrivate === true && options.withLease === undefined
-    if (withdraws && wasPublic()) await publicity.withdraw(cid)
+    if (withdraws && wasPublic()) await publicity.withdraw(cid, options.lineage !== undefined && pins.isPublic(cid))
     await this.#pin(cid, options, signal, onProgress)
     // The fetch of a cancelled public pin may still have been running, and a withdrawal spares its blocks.
-    if (withdraws && wasPublic()) await publicity.withdraw(cid)
+    if (withdraws && wasPublic()) await publicity.withdraw(cid, false)
   }
 
   async #pin(

@@ -2,6 +2,7 @@
  * Decides which blocks are public (`connector/privacy.ts`), and keeps their labels (`block-labels.ts`) up to date.
  * Public pins and uploads label each block that they reach. A *withdrawal* walks the public pins like a garbage
  * collection, and removes the label of every other block. It also spares the blocks that are published while it runs.
+ * The withdrawal of a pin looks only below that pin's root, so that an upload without a pin stays public.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -25,6 +26,11 @@ const UPGRADE_KEY = '/upgraded-pack'
 const OWED_KEY = '/withdrawing'
 /** Memory for the set of public blocks, beyond which it continues in temporary files. */
 const MARK_BYTES = 32 * 1024 * 1024
+/** If more pins wait for their withdrawal, it covers all blocks. */
+const MAX_WAITING_ROOTS = 100_000
+
+/** The blocks that a withdrawal may make private: those below some roots, or all. */
+type Scope = CID[] | 'all'
 
 export interface PublicityComponents {
   readonly blocks: BlockStore
@@ -46,7 +52,10 @@ export class Publicity {
   readonly #tasks = new Tasks()
   /** The blocks that the running withdrawal leaves public. */
   #marks: Marks | undefined
-  #isRequested = false
+  /** The scope of the withdrawal that has been requested and has not begun. */
+  #requested: Scope | undefined
+  /** Whether the last withdrawal has not succeeded. Its scope is forgotten, so the next one covers all blocks. */
+  #hasFailed = false
   /** During an upgrade, the packs up to this number are from a release that served every block. Otherwise 0. */
   #upgradedPack = 0
 
@@ -91,7 +100,7 @@ export class Publicity {
   async onIndexDamaged(signal: AbortSignal): Promise<void> {
     await this.endUpgrade()
     await this.#parts.pins.withholdAll(signal)
-    await this.#withdraw(signal)
+    await this.#withdraw('all', signal)
   }
 
   /** Whether strangers may get a block, provided that it is stored. @param key - its `blockKey` */
@@ -130,26 +139,35 @@ export class Publicity {
     if (this.#parts.pins.isPublic(cid)) await this.#parts.blocks.commit([privacyChange(cid, false)])
   }
 
-  /** Makes a pin private, and withdraws its blocks in the background. */
-  async withdraw(cid: CID): Promise<void> {
+  /**
+   * Makes a pin private, and withdraws its blocks in the background.
+   *
+   * @param hasOlderVersions - whether earlier versions of the pin may have left public garbage, which is withdrawn too
+   */
+  async withdraw(cid: CID, hasOlderVersions: boolean): Promise<void> {
     await this.#parts.blocks.commit([
       privacyChange(cid, false),
       { type: 'put', key: OWED_KEY, value: Uint8Array.of(1) }
     ])
-    this.#withdrawSoon()
+    this.#withdrawSoon(hasOlderVersions ? 'all' : [cid])
   }
 
   /** Repeats a withdrawal that a restart has interrupted. */
   resume(): void {
-    if (this.#parts.blocks.index.get(OWED_KEY) !== undefined) this.#withdrawSoon()
+    if (this.#parts.blocks.index.get(OWED_KEY) !== undefined) this.#withdrawSoon('all')
   }
 
   /** Requests that arrive before the withdrawal has begun share it. */
-  #withdrawSoon(): void {
-    if (this.#isRequested) return
-    this.#isRequested = true
+  #withdrawSoon(scope: Scope): void {
+    const waiting = this.#requested
+    if (waiting !== undefined) {
+      if (waiting === 'all' || scope === 'all' || waiting.length >= MAX_WAITING_ROOTS) this.#requested = 'all'
+      else waiting.push(...scope)
+      return
+    }
+    this.#requested = scope
     this.#tasks.run(async (signal) => {
-      await this.#withdraw(signal).catch((error: unknown) => {
+      await this.#withdraw('requested', signal).catch((error: unknown) => {
         const message = 'cannot make blocks private again. The next garbage collection retries'
         if (!signal.aborted) this.#parts.logger.error({ error: errorMessage(error) }, message)
       })
@@ -159,29 +177,50 @@ export class Publicity {
   /** Call it after a garbage collection. If all pins are public, that has left no other blocks to withdraw. */
   async afterCollection(signal: AbortSignal): Promise<void> {
     const { pins } = this.#parts
-    for await (const { cid } of pins.list()) if (!pins.isPublic(cid)) return await this.#withdraw(signal)
+    for await (const { cid } of pins.list()) if (!pins.isPublic(cid)) return await this.#withdraw('all', signal)
   }
 
-  #withdraw(signal: AbortSignal): Promise<void> {
+  #withdraw(which: 'all' | 'requested', signal: AbortSignal): Promise<void> {
     return this.#one.run(async () => {
-      this.#isRequested = false
+      const scope = which === 'all' || this.#hasFailed ? 'all' : this.#requested
+      this.#requested = undefined
+      if (scope === undefined) return
+      this.#hasFailed = true
       signal.throwIfAborted()
       await using scratch = new Scratch(this.#parts.folder)
       const salt = randomBytes(8).toString('hex')
-      const marks = new Marks(new SpillingSet(scratch, MARK_BYTES), salt, { start: 0, width: 1 })
+      const newMarks = (): Marks => new Marks(new SpillingSet(scratch, MARK_BYTES), salt, { start: 0, width: 1 })
+      const [marks, inScope] = [newMarks(), scope === 'all' ? undefined : newMarks()]
       this.#marks = marks
       try {
-        await this.#markPublic(marks, scratch, salt, signal)
-        await this.#removeLabels(marks, signal)
-        await this.#parts.blocks.commit(this.#isRequested ? [] : [{ type: 'del', key: OWED_KEY }])
+        await this.#mark(this.#publicRoots(), marks, scratch, salt, signal)
+        const roots = scope === 'all' ? [] : scope.map((cid): StoredPin => ({ cid, mode: 'recursive' }))
+        if (inScope !== undefined) await this.#mark(roots, inScope, scratch, salt, signal)
+        await this.#removeLabels((key) => marks.isUnmarked(key) && inScope?.isUnmarked(key) !== true, signal)
+        await this.#parts.blocks.commit(this.#requested === undefined ? [{ type: 'del', key: OWED_KEY }] : [])
+        this.#hasFailed = false
       } finally {
         this.#marks = undefined
       }
     })
   }
 
-  async #markPublic(marks: Marks, scratch: Scratch, salt: string, signal: AbortSignal): Promise<void> {
-    const { blocks, pins } = this.#parts
+  async *#publicRoots(): AsyncGenerator<StoredPin> {
+    const { pins } = this.#parts
+    // The running pins come first, because one that ends later is also in the list of pins.
+    yield* [...this.#publishing].flat()
+    for await (const pin of pins.list()) if (pins.isPublic(pin.cid)) yield pin
+  }
+
+  /** Marks the stored blocks below the roots. */
+  async #mark(
+    roots: AsyncIterable<StoredPin> | Iterable<StoredPin>,
+    marks: Marks,
+    scratch: Scratch,
+    salt: string,
+    signal: AbortSignal
+  ): Promise<void> {
+    const { blocks } = this.#parts
     const [visited, pending] = [new SpillingSet(scratch, MARK_BYTES / 2), new SpillingStack(scratch, MARK_BYTES / 8)]
     // In the stage `running`, the walk stops at a missing block, and so never calls `restore`.
     const restore = (cid: CID): Promise<Uint8Array> => Promise.reject(new Error(`block ${cid} is missing`))
@@ -190,18 +229,16 @@ export class Publicity {
       { blocks, marks, visited, pending, salt, restore, isErased: never, mayNote: never },
       signal
     )
-    // The running pins come first, because one that ends later is also in the list of pins.
-    for (const pin of [...this.#publishing].flat()) await marker.mark(pin, 'running')
-    for await (const pin of pins.list()) if (pins.isPublic(pin.cid)) await marker.mark(pin, 'running')
+    for await (const root of roots) await marker.mark(root, 'running')
   }
 
-  async #removeLabels(marks: Marks, signal: AbortSignal): Promise<void> {
+  async #removeLabels(isWithdrawn: (key: string) => boolean, signal: AbortSignal): Promise<void> {
     const { blocks, onWithdrawn } = this.#parts
     const turn = blocks.pace.turn(signal)
     const isOutdated = (key: string): boolean => {
       const [label, multihash] = [blocks.labels.get(key), Buffer.from(key, 'latin1')]
       if (label === 'lost') return blocks.has(rawCidOf(multihash))
-      if (label !== 'public' || !marks.isUnmarked(key)) return false
+      if (label !== 'public' || !isWithdrawn(key)) return false
       return !this.uploads.values().some((hold) => hold.blocks.hasBytes(multihash))
     }
     await blocks.commit()

@@ -124,6 +124,24 @@ it('withdraws a pin that is made private without a collection, also after a rest
   assert.deepEqual(publicAmong(second, [root, own, shared]), [shared.cid])
 })
 
+it('leaves an upload without a pin public, unless a tree with its older versions is withdrawn', {
+  timeout: 20_000
+}, async (t) => {
+  const ipfs = await (await nodeIn(t))()
+  const [leaf, loose, tree] = [randomBlock(), randomBlock(), randomBlock()]
+  const root = node([leaf])
+  await add(ipfs, [root, leaf])
+  await add(ipfs, [tree], { lineage: 'tree' })
+  await ipfs.uploads.put(streamOf([loose]), uploads, signal, { isPublic: true })
+  ipfs.uploads.end(uploads++)
+  await add(ipfs, [root], { isPrivate: true })
+  await until(() => !isPublic(ipfs, leaf))
+  assert.deepEqual(publicAmong(ipfs, [root, leaf, loose, tree]), [loose.cid, tree.cid])
+  await add(ipfs, [tree], { isPrivate: true, lineage: 'tree' })
+  await until(() => !isPublic(ipfs, tree))
+  assert.deepEqual(publicAmong(ipfs, [loose]), [])
+})
+
 for (const [harm, change] of Object.entries({
   lost: (folder: string) => rm(join(folder, 'index'), { recursive: true }),
   'lacks a label': (folder: string) =>
