@@ -8,7 +8,7 @@ import { writePayload } from '../../packages/service/src/cluster/rpc/payloads.ts
 import { RPC_PROTOCOL } from '../../packages/service/src/cluster/rpc/peer-rpc.ts'
 import { encodeOperation } from '../../packages/service/src/state/log/ops.ts'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'
-import { cleanUp, Daemon, secret } from '../e2e/support/daemon.ts'
+import { cleanUp, Daemon, secret, until } from '../e2e/support/daemon.ts'
 import { Attacker } from './support/attacker.ts'
 import { readLog, sayHello } from './support/forged-consensus.ts'
 
@@ -31,14 +31,15 @@ describe('a client that says what it likes', () => {
     await cleanUp([server])
   })
 
-  const join = async (attacker: Attacker, returns = false): Promise<number> => {
+  const join = async (attacker: Attacker, returns = false, told: object = { hasKubo: false }): Promise<number> => {
     const request = {
       peername: 'c',
       datacenter: 'dc1',
       addresses: [],
       process: '1'.repeat(32),
       holdsPins: true,
-      returns
+      returns,
+      ...told
     }
     return (await attacker.callRpc(server, rpcMethods.cluster.joinClient, request)).session
   }
@@ -54,6 +55,11 @@ describe('a client that says what it likes', () => {
     await assert.rejects(client.callRpc(server, rpcMethods.cluster.follow, {}), refused)
     await assert.rejects(client.callRpc(server, rpcMethods.servers.remove, { peer: server.id }), refused)
     await assert.rejects(client.callRpc(server, rpcMethods.health.report, {}), refused)
+  })
+
+  it('cannot join a private cluster without saying whether it uses Kubo, as a client of 0.26.0 would', async () => {
+    await until('the cluster is private', async () => /^private: +on/.test((await server.ctl('policy')).stdout))
+    await assert.rejects(join(client, false, {}), /the cluster is private, so c must be upgraded/)
   })
 
   it('can neither propose commands nor read the log', async () => {

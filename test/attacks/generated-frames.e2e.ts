@@ -70,6 +70,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
       addresses: [],
       process: joiner.session,
       holdsPins: true,
+      hasKubo: false,
       returns: false
     },
     'Cluster.follow': { after: 1, takesTokenChanges: true },

@@ -28,6 +28,7 @@ const JOIN = {
   addresses: ['no address'],
   process: '1'.repeat(32),
   holdsPins: true,
+  hasKubo: false,
   returns: false
 }
 const JOIN_SERVER = {

@@ -92,6 +92,10 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
       const message = `${nameOfPeer(peer)} was removed from the cluster: start it with --bootstrap to join again`
       throw new ApiError('bad-request', message)
     }
+    // For 0.26.0: its clients do not say whether they use Kubo, and do not obey the policy.
+    const isNewAndOld = request.hasKubo === undefined && records.get(peer)?.session === undefined
+    if (isNewAndOld && components.admission.rules?.()?.isPrivate === true)
+      throw new ApiError('bad-request', `the cluster is private, so ${peername} must be upgraded before it can join`)
     const holdsPins = request.holdsPins ? {} : { holdsPins: false as const }
     // Check a second time, because before the read barrier this server may not have known that the peer was removed.
     checkApplicant(components.admission, self, peer, request)
