@@ -128,6 +128,8 @@ export type PinOutcome = 'restored' | 'present' | { readonly refused: string }
 export interface RestorePinsOptions {
   /** If true, pins with missing blocks are pinned too, and the call does not wait for their copies. */
   readonly allowIncomplete?: boolean
+  /** If true, the links of shares are turned on again. */
+  readonly withShares?: boolean
   /** Called for each pin that is restored with a limitation, such as fewer copies than it asks for. */
   readonly onNote?: (note: string) => void
   /**

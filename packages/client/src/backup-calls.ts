@@ -124,16 +124,17 @@ export class BackupCalls {
     blocks: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
     {
       allowIncomplete = false,
+      withShares = false,
       onUnused,
       ...options
-    }: BlockOptions & Partial<Pick<RestoreQuery, 'allowIncomplete'>> = {}
+    }: BlockOptions & Partial<Pick<RestoreQuery, 'allowIncomplete' | 'withShares'>> = {}
   ): Promise<readonly RestoredPin[]> {
     async function* body(): AsyncGenerator<Uint8Array> {
       yield* encodeFrames(lines.map(textFrame))
       yield* encodeFrames(blocks, onUnused)
     }
     const payload = { contentType: blockFramesType, stream: body(), onSent: onUnused }
-    const query = { allowIncomplete, statesPrivacy: true }
+    const query = { allowIncomplete, statesPrivacy: true, withShares }
     const exchange = await this.#send.exchange(routes.backupRestore, {}, query, options, payload)
     const answers: RestoredPin[] = []
     for await (const answer of readStreamAnswer(exchange, routes.backupRestore.answer.codec)) answers.push(answer)

@@ -4,7 +4,16 @@
  */
 
 import { hash } from 'node:crypto'
-import { keyHashOfShare, type Pin, type PinClaim, readLinkId, sharedCid, shareMarks } from '@quorate/client/api'
+import {
+  ApiError,
+  hasShareMarks,
+  keyHashOfShare,
+  type Pin,
+  type PinClaim,
+  readLinkId,
+  sharedCid,
+  shareMarks
+} from '@quorate/client/api'
 import type { ClusterPeer } from '@quorate/ports'
 
 const SHARE_ENDED = shareMarks.ended
@@ -17,10 +26,28 @@ export function withShareEnded(pin: Pin, hasEnded: boolean): Pin {
   return { ...pin, metadata: hasEnded ? { ...metadata, [SHARE_ENDED]: 'true' } : metadata }
 }
 
-/** Returns the metadata without what makes a pin the claim of a share's creator. */
-export function withoutShareMarks(metadata: Pin['metadata']): Pin['metadata'] {
-  const { [shareMarks.path]: _path, [shareMarks.key]: _key, ...others } = metadata
-  return others
+/**
+ * A share from a release up to 0.24.0 has no key, so its mark alone turns its link on. A request may therefore keep
+ * that mark, but not add it.
+ *
+ * @param own - the requester's present pin of the CID
+ * @throws {ApiError} `forbidden` if the pin adds the mark
+ */
+export function refuseKeylessShare(pin: Pin, own: Pin | undefined): void {
+  const isKeyless = hasShareMarks(pin) && keyHashOfShare(pin.cid) === undefined
+  if (isKeyless && isOfCreator(pin) && !(own !== undefined && isOfCreator(own)))
+    throw new ApiError(
+      'forbidden',
+      `${pin.cid} is a share without a key, so a pin cannot turn its link on. Pin it without the metadata ${shareMarks.path}, or create a new share with a current client`
+    )
+}
+
+/** Returns `own` with the marks of `saved` if only those turn the share's link on, and otherwise undefined. */
+export function withLinkOf(own: Pin | undefined, saved: Pin): Pin | undefined {
+  const opens = (pin: Pin): boolean => hasShareMarks(pin) && isOfCreator(pin) && !isEndedShare(pin)
+  if (own === undefined || !opens(saved) || opens(own)) return undefined
+  const marks = Object.entries(saved.metadata).filter(([name]) => name === shareMarks.path || name === shareMarks.key)
+  return withShareEnded({ ...own, metadata: { ...own.metadata, ...Object.fromEntries(marks) } }, false)
 }
 
 /**
@@ -40,7 +67,7 @@ export async function creatorsPin(
   return undefined
 }
 
-/** The IDs of shares from releases up to 0.24.0 lack the hash of a key. `foreign-shares.ts` guards their mark. */
+/** The IDs of shares from releases up to 0.24.0 lack the hash of a key. `refuseKeylessShare` guards their mark. */
 function isOfCreator({ cid, metadata }: Pin): boolean {
   const expected = keyHashOfShare(cid)
   if (expected === undefined) return metadata[shareMarks.path] !== undefined

@@ -64,12 +64,14 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   const { cid } = await ann!.files.stat('/a')
   const metadata = { 'quorate-share': '/a' }
   const { pin: id, id: linkId } = await createShare(ann!, { cid, path: '/a' })
-  // This is a share of a client up to release 0.24.0.
-  const { cid: plain } = await ann!.pin(newShareId(cid), { metadata })
+  // This is a share of a client up to release 0.24.0, which only a restore can create now.
+  const plain = newShareId(cid)
+  const line = JSON.stringify({ cid: plain, type: 'owner-pin', owner: 'ann', bytes: 6, metadata })
+  const [restored] = await server.client.backup.restore([line], [], { withShares: true, allowIncomplete: true })
+  assert.equal(restored!.outcome, 'restored', restored!.note)
   await assert.rejects(client.client.unpin(linkId), { code: 'pin-not-found' })
   for (const one of [id, plain]) {
     await bob!.pin(one)
-    await assert.rejects(bob!.pin(one, { metadata }), /somebody else's share/)
     await ann!.pin(one, { name: 'renamed', metadata: (await ann!.allocation(one)).pin.metadata })
     assert.equal(await statusOfShare(one), 200)
     await ann!.unpin(linkIdOf(one))
@@ -78,6 +80,7 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
     assert.deepEqual([await statusOfShare(one), (await ann!.allocation(one)).pin.metadata], [410, {}])
     await deleteShare(ann!, one)
   }
+  for (const one of [ann!, bob!, client.client]) await assert.rejects(one.pin(plain, { metadata }), /without a key/)
   await bob!.pin(id, { metadata })
   await client.client.pin(id, { metadata })
   assert.equal(await statusOfShare(id), 410)
@@ -88,6 +91,30 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   const { path } = await ann!.content.url(cid)
   assert.ok(path.startsWith('/download/eyJ2IjoyfQ.'), 'the URL is encrypted')
   assert.equal(await (await fetch(server.api + path)).text(), 'of ann')
+})
+
+it('turns no ended link on with an import or a restore, unless the restore has --with-shares', async () => {
+  const [operators, ann] = [client.client, createClient({ baseUrl: client.api, owner: 'ann' })]
+  await operators.files.write('/b', 'of the operators', { create: true })
+  const share = async (creator: typeof ann, path: string) =>
+    (await createShare(creator, { cid: (await creator.files.stat(path)).cid, path })).pin
+  const ids = await Promise.all([share(operators, '/b'), share(operators, '/b'), share(ann, '/a'), share(ann, '/a')])
+  const statuses = () => Promise.all(ids.map(statusOfShare))
+  const [list, target] = [join(client.folder, 'pins.json'), join(client.folder, 'backup')]
+  for (const id of ids.slice(0, 2))
+    await writeFile(list, (await succeed(client, '--enc=json', 'pin', 'ls', id)).stdout, { flag: 'a' })
+  await succeed(client, 'backup', 'create', target)
+  await Promise.all([deleteShare(operators, ids[0]), deleteShare(ann, ids[2])])
+
+  assert.match((await succeed(client, 'pin', 'import', list)).stderr, /links stay off.*: 1$/m)
+  assert.deepEqual(await statuses(), [410, 200, 410, 200])
+  await deleteShare(operators, ids[0])
+  assert.match((await succeed(client, 'backup', 'restore', target)).stdout, /2 pins: .* stays off.*--with-shares/)
+  assert.deepEqual(await statuses(), [410, 200, 410, 200])
+  for (const { pin } of [await operators.allocation(ids[0]), await ann.allocation(ids[2])]) assert.ok(pin.private)
+  await succeed(client, 'backup', 'restore', '--with-shares', target, ...ids)
+  assert.deepEqual(await statuses(), [200, 200, 200, 200])
+  for (const [at, id] of ids.entries()) await deleteShare(at < 2 ? operators : ann, id)
 })
 
 it('gives another owner a shared folder from the gateway, without any CID', async () => {

@@ -44,8 +44,8 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
       }
       return answers
     },
-    async restore(lines, blocks, signal, { allowIncomplete = false, onNote, onUnused } = {}) {
-      const options = { signal, allowIncomplete, onUnused }
+    async restore(lines, blocks, signal, { allowIncomplete = false, withShares = false, onNote, onUnused } = {}) {
+      const options = { signal, allowIncomplete, withShares, onUnused }
       const pins = await calls.once(() => client.backup.restore(lines, framesOf(blocks), options))
       return pins.map(({ outcome, note }) => {
         if (outcome === 'refused') return { refused: note }

@@ -33,9 +33,11 @@ export class BatchSender implements AsyncDisposable {
   readonly #running = new Set<Promise<void>>()
   readonly #ended = new AbortController()
   readonly #signal: AbortSignal
+  readonly #withShares: boolean
   #hasMetDamage = false
 
-  constructor(components: BatchSenderComponents, signal: AbortSignal) {
+  constructor(components: BatchSenderComponents, withShares: boolean, signal: AbortSignal) {
+    this.#withShares = withShares
     this.#parts = components
     this.#signal = AbortSignal.any([signal, this.#ended.signal])
   }
@@ -124,6 +126,7 @@ export class BatchSender implements AsyncDisposable {
       this.#signal,
       {
         allowIncomplete,
+        withShares: this.#withShares,
         onUnused: (bytes) => this.#parts.reader.giveBack(bytes),
         onNote: (note) => this.notes.set(note, (this.notes.get(note) ?? 0) + 1)
       }

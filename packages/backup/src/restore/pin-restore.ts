@@ -1,6 +1,7 @@
 /** Decides for each pin of a restore whether and how it is sent to the cluster. */
 
 import { errorMessage, slicesOf } from '@quorate/base'
+import { readShareId } from '@quorate/client/api'
 import type { Manifest } from '../format/manifest.ts'
 import { Batcher } from './batch.ts'
 import { BatchSender, type BatchSenderComponents } from './batch-sender.ts'
@@ -21,6 +22,8 @@ export interface PinRestoreOptions {
    * @default 'skip'
    */
   readonly expired?: 'skip' | 'keep' | undefined
+  /** Whether to turn on the links of shares, even of those that have been ended since the backup. @default false */
+  readonly withShares?: boolean | undefined
   /** Called with the current progress, including once for each block that is sent. */
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
   /** Maximum size of the content in one request, not counting the content of its first pin. @default 256 MiB */
@@ -58,7 +61,11 @@ export class PinRestore implements AsyncDisposable {
     this.#signal = signal
     this.#totalPins = totalPins
     this.#wasMissing = missingAtBackup(backup)
-    this.sender = new BatchSender({ ...components, onProgress: () => this.#progress() }, signal)
+    this.sender = new BatchSender(
+      { ...components, onProgress: () => this.#progress() },
+      options.withShares === true,
+      signal
+    )
   }
 
   /**
@@ -151,8 +158,9 @@ export class PinRestore implements AsyncDisposable {
     const lines = wanted.map(({ line }) => line)
     const has = lines.length === 0 ? [] : await destination.has(lines, this.#signal)
     for (const [at, pin] of wanted.entries()) {
-      // A pin of the same CID does not make a tree present. Only the cluster can compare the trees.
-      if (has[at] === true && !pin.isTree) {
+      // A pin of the same CID does not make a tree present. Only the cluster can compare the trees, and
+      // tell whether the link of a share is on.
+      if (has[at] === true && !pin.isTree && readShareId(pin.cid) === undefined) {
         this.sender.succeed(pin, 'present')
         continue
       }

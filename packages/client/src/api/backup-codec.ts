@@ -68,11 +68,14 @@ export interface RestoreQuery {
   readonly allowIncomplete: boolean
   /** For 0.26.0: its command does not set this, and sends pins without checking that they say what is private. */
   readonly statesPrivacy: boolean
+  /** Whether to turn on the links of the restored shares. By default, only their content is restored. */
+  readonly withShares: boolean
 }
 
 export const restoreQuery: QueryCodec<RestoreQuery> = queryOf({
   allowIncomplete: queryFlag('allow-incomplete'),
-  statesPrivacy: queryFlag('states-privacy')
+  statesPrivacy: queryFlag('states-privacy'),
+  withShares: queryFlag('with-shares')
 })
 
 const savedStamp = { cid: s.cid, owner: s.omitEmpty(s.text), timestampMs: s.named('timestamp', s.time) }

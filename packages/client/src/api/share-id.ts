@@ -36,6 +36,18 @@ const LINK_BLOCK_BYTES = HEAD.length + STAMP_BYTES + 2
  */
 export const shareMarks = { path: 'quorate-share', key: 'quorate-share-key', ended: 'quorate-share-ended' } as const
 
+type Metadata = Readonly<Record<string, string>>
+
+/** Whether the pin is that of a share's creator, by its own account. */
+export const hasShareMarks = ({ cid, metadata }: { readonly cid: string; readonly metadata: Metadata }): boolean =>
+  (metadata[shareMarks.path] ?? metadata[shareMarks.key]) !== undefined && readShareId(cid) !== undefined
+
+/** Returns the metadata without what makes a pin the claim of a share's creator. */
+export function withoutShareMarks(metadata: Metadata): Metadata {
+  const { [shareMarks.path]: _path, [shareMarks.key]: _key, ...others } = metadata
+  return others
+}
+
 /**
  * Returns the CID for the pin of a new share.
  *

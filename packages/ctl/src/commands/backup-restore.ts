@@ -33,13 +33,18 @@ export const command: Command = {
       default: false,
       describe: 'Do not make the cluster as private and closed as that of the backup'
     },
+    'with-shares': {
+      type: 'boolean',
+      default: false,
+      describe: 'Turn on the links of shares, even those ended since the backup'
+    },
     ...targetFlags
   },
   operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },
   run: async (args, context) => {
     const ofExpired = args.choice('expired', ['skip', 'keep'])
     const chosen = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
-    const options = { ...chosen, isPublic: args.flag('public') }
+    const options = { ...chosen, isPublic: args.flag('public'), withShares: args.flag('with-shares') }
     let adminToken: string | undefined
     // The token is printed at once, because the APIs close even if this command fails afterwards.
     const onAdminToken = async (token: string): Promise<void> => {

@@ -5,7 +5,7 @@
 
 import { createReadStream } from 'node:fs'
 import { defaultPinOptions, encodeJson, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
-import { isPrivateByDefault } from '@quorate/client/api'
+import { hasShareMarks, isPrivateByDefault, shareMarks, withoutShareMarks } from '@quorate/client/api'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
@@ -19,6 +19,8 @@ import { type ListEntry, readPinList } from '../pin-list/read-pin-list.ts'
  */
 const MAX_NOTES = 100
 
+const LINKS_OFF = 'shares whose links stay off. Their content is pinned privately, and `link` makes new links'
+
 export const command: Command = {
   examples: ['pin import pins.txt'],
   options: pinFlags,
@@ -28,16 +30,23 @@ export const command: Command = {
     const [path = '-'] = args.operands
     const options = { ...defaultPinOptions, ...readPinFlags(args) }
     const request = new ListRequest(JSON.parse(encodeJson(pinRequestCodec.encode({ cid: '', options }))))
-    let [pinned, refused] = [0, 0]
+    let [pinned, refused, linksOff] = [0, 0, 0]
+    const shares = new Set<string>()
     for await (const received of client.pinMany(request.lines(path), { signal, merge: true })) {
       const answer = { ...received, ...request.takeCorrection(received.line) }
       if (!json && answer.warning !== undefined) await context.warn(`line ${answer.line}: ${printable(answer.warning)}`)
       if (answer.error === '') pinned++
       else refused++
+      if (request.shareLines.delete(received.line) && answer.error === '') shares.add(answer.cid)
       if (json) await context.print(pinAnswerCodec, answer, () => '')
       else if (answer.error !== '')
         await io.writeErr(`line ${answer.line}: ${printable([answer.cid, answer.error].join(' ').trim())}\n`)
     }
+    for (const cid of shares) {
+      const { pin } = await client.allocation(cid, { signal })
+      if (!hasShareMarks(pin) || shareMarks.ended in pin.metadata) linksOff++
+    }
+    if (linksOff > 0) request.notes.set(LINKS_OFF, linksOff)
     for (const [note, count] of request.notes)
       await io.writeErr(`note: ${printable(note)}${count === 0 ? '' : `: ${count}`}\n`)
     if (!json) await io.writeOut(`pinned ${pinned} CIDs\n`)
@@ -63,6 +72,8 @@ interface Correction {
 class ListRequest {
   /** Maps each note for the user to its number of occurrences, or to 0 if its occurrences are not counted. */
   readonly notes = new Map<string, number>()
+  /** The numbers of the request's lines that stand for shares. */
+  readonly shareLines = new Set<number>()
   readonly #defaults: PinFields
   /** The corrections, keyed by line number in the request. Each is removed when the response to its line arrives. */
   readonly #corrections = new Map<number, Correction>()
@@ -104,7 +115,15 @@ class ListRequest {
       return '{}'
     }
     if (sent !== entry.line) this.#corrections.set(sent, { line: entry.line })
-    return 'pin' in entry ? JSON.stringify(this.#withFlags(entry.pin)) : entry.invalidJson
+    return 'pin' in entry ? JSON.stringify(this.#withFlags(this.#withoutLink(entry.pin, sent))) : entry.invalidJson
+  }
+
+  /** A list cannot know whether a share has ended since. A live share keeps its marks, because metadata is merged. */
+  #withoutLink(fields: PinFields, sent: number): PinFields {
+    const metadata = { ...(fields.metadata as Record<string, string>) }
+    if (!hasShareMarks({ cid: String(fields.cid), metadata })) return fields
+    this.shareLines.add(sent)
+    return { ...fields, metadata: withoutShareMarks(metadata) }
   }
 
   /**

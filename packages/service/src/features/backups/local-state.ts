@@ -16,7 +16,7 @@ import {
   withPrivacyPrefix
 } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, withLinkOf } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
@@ -127,6 +127,8 @@ export class LocalBackupState implements BackupState {
       const hasOthers = saved.type === 'meta-pin' && own?.type === 'meta-pin' && own.reference !== saved.reference
       if (hasOthers && !(await this.#parts.shards.isWhole(own, { signal })))
         records.set(saved.cid, encodePin({ ...own, reference: saved.reference }))
+      const linked = withLinkOf(own, saved)
+      if (linked !== undefined && isPresent(saved, existing)) records.set(saved.cid, encodePin(linked))
       if (isPresent(saved, existing) || records.has(saved.cid)) continue
       const root = saved.type === 'shard-pin' ? saved.metadata[SHARD_OF] : undefined
       // A shard whose root is not restored yet gets the current time. The leader would immediately remove an old shard

@@ -25,6 +25,7 @@ import { withoutLineage } from '../../state/pins/marks.ts'
 import { erasedMessage } from '../../state/takedown/erase-ops.ts'
 import type { Peer } from './needs.ts'
 import { settlePrivacy } from './restored-privacy.ts'
+import { withoutLink } from './restored-shares.ts'
 import { commitSaved, findSaved, readLine, rootOfShard, type SavedPin, savedTreeOf } from './saved-pins.ts'
 
 const PINS_PER_TURN = 128
@@ -111,7 +112,8 @@ export async function restorePins(
     const { pin, note, refusal = isPublic || connector.embedded ? undefined : WITH_KUBO } = settled[position]!
     if (refusal !== undefined) results[entry.at] = refused(refusal)
     else {
-      entries.push({ ...entry, pin, note, exists: found[position] !== undefined })
+      const link = query.withShares ? undefined : await withoutLink(parts.pins, pin)
+      entries.push({ ...entry, pin, note, ...link, exists: found[position] !== undefined })
       existing.push(found[position])
     }
   }

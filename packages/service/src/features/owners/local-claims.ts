@@ -51,7 +51,6 @@ import { encodePin } from '../../state/pins/pin-codec.ts'
 import { approximateBytes } from '../../state/pins/recent-list.ts'
 import type { ServerParts } from '../feature.ts'
 import { refuseExcess } from './allowance.ts'
-import { foreignShares, refuseNewMark } from './foreign-shares.ts'
 import type { OwnerLog } from './owner-log.ts'
 import type { OwnerRequests, Requester } from './owner-request.ts'
 
@@ -126,7 +125,6 @@ export class LocalOwnerClaims implements OwnerClaims {
       turn.defer(await this.#heavy.acquire(name))
     }
     const { found, count } = await this.#readFor(name, requests, weigh)
-    const foreign = await foreignShares(state, name, [...found.keys()])
     /** The pins prepared so far in this call. A later request for the same CID builds on the earlier one. */
     const asked = new Map<CidString, Pin>()
     let copiedBytes = 0
@@ -145,7 +143,6 @@ export class LocalOwnerClaims implements OwnerClaims {
       const source = options.pinUpdate === undefined ? undefined : found.get(options.pinUpdate)![0]
       try {
         const claim = this.#prepare(owner, request, { content, source, holders, earlier: asked.get(cid) })
-        if (claim !== undefined && foreign.has(cid)) refuseNewMark(claim.pin, content)
         const excess = claim && content === undefined ? this.#recordExcess(name, claim) : undefined
         if (excess !== undefined) return excess
         if (claim !== undefined && claim.isUnpinned !== true) asked.set(cid, claim.pin)

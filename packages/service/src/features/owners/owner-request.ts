@@ -14,7 +14,7 @@ import {
   type PinOptions,
   type PinRequest
 } from '@quorate/client/api'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, refuseKeylessShare } from '@quorate/rules'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import {
   isEverywhere,
@@ -71,6 +71,7 @@ export class OwnerRequests {
     else if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     else pin = preparePin(cid, this.capped(owner, options), own, replication, clusterClock.now())
     checkPin(pin)
+    refuseKeylessShare(pin, own)
     return { ...pin, allocations: [] }
   }
 

@@ -9,16 +9,18 @@ import {
   type CidString,
   encodeJson,
   encodeLine,
+  hasShareMarks,
   type Owner,
   ownerCodec,
   type Pin,
   type PinOptions,
   parseJson,
   parseOwnerName,
-  pinCodec
+  pinCodec,
+  withoutShareMarks
 } from '@quorate/client/api'
 import type { RestoreResult, SavedClaim } from '@quorate/ports'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, withLinkOf } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import type { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
@@ -103,6 +105,9 @@ export async function restoreClaims(
   const { state, allocated } = parts
   const outcomes = await claimMissing(parts, saved, call, async ({ pin, bytes }, content) => {
     const own = lastingPin(content)
+    const linked = withLinkOf(own, pin)
+    if (linked !== undefined && keepsAllOf(own, pin))
+      return { pin: { ...linked, allocations: [] }, bytes: content?.bytes }
     // If the saved pin is marked as a version or a follow, the owner had no pin of its own at backup time. Any existing
     // claim of the owner may then satisfy it.
     const present = content !== undefined && isManaged(pin) ? listedPin(content) : own
@@ -157,7 +162,9 @@ export async function restoreOwners(
       { own, source: undefined },
       call
     )
-    return { pin: { ...pin, private: decided.options.private, isForeign: decided.options.isForeign } }
+    // A share that was still being created may have been completed and ended since.
+    const metadata = hasShareMarks(pin) ? withoutShareMarks(pin.metadata) : pin.metadata
+    return { pin: { ...pin, metadata, private: decided.options.private, isForeign: decided.options.isForeign } }
   })
   for (const [at, { owner, pin }] of waiting.entries()) {
     const outcome = outcomes[at]

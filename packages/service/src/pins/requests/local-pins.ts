@@ -20,7 +20,8 @@ import {
   type PinPage,
   type PinSearch,
   type Replacement,
-  readShareId
+  readShareId,
+  withoutShareMarks
 } from '@quorate/client/api'
 import type {
   ClaimOptions,
@@ -35,7 +36,7 @@ import type {
   ReadConsistency,
   RemovalOptions
 } from '@quorate/ports'
-import { clusterClock, creatorsPin, withShareEnded } from '@quorate/rules'
+import { clusterClock, creatorsPin, refuseKeylessShare, withShareEnded } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
@@ -344,6 +345,7 @@ export class LocalPins implements Pins {
    */
   #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
     const pin = this.#requested(request, all, source)
+    refuseKeylessShare(pin, claimOf(all, OPERATORS))
     // Sharded content that is only kept for a replacement stays sharded. A plain pin would release the shards before it
     // has its own copies.
     const staysSharded = pin.type === 'pin' && all?.pin.type === 'meta-pin' && all.claims.every(isSuperseded)
@@ -363,8 +365,10 @@ export class LocalPins implements Pins {
         return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated), part)
       // The CID is pinned only for other claimants, such as a version, a mirror or an upload. Use the options of that
       // pin as the starting point for the operators' claim. Leave out the expiry, because the operators' claim must not
-      // expire together with the other claims.
-      const taken = { ...existing, metadata: inheritedMetadata(existing), expireAtMs: undefined }
+      // expire together with the other claims. It must not keep the link of a mirrored share alive either.
+      const inherited = inheritedMetadata(existing)
+      const metadata = readShareId(cid) === undefined ? inherited : withoutShareMarks(inherited)
+      const taken = { ...existing, metadata, expireAtMs: undefined }
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated), part)
     }
     if (source !== undefined) {

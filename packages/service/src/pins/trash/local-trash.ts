@@ -5,10 +5,10 @@
 
 import { type AbortOptions, errorMessage, slicesOf } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, TrashOutcome, TrashSelection } from '@quorate/client/api'
-import { readShareId } from '@quorate/client/api'
+import { readShareId, withoutShareMarks } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Claimant, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '@quorate/ports'
-import { clusterClock, withoutShareMarks } from '@quorate/rules'
+import { clusterClock } from '@quorate/rules'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { batchLimits } from '../../state/log/ops.ts'

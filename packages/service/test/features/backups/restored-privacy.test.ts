@@ -47,7 +47,12 @@ async function restore(saved: Pin, world: World, signal: AbortSignal): Promise<r
   } as unknown as RestorePinsComponents
   const blocks = ReadableStream.from([{ cid: parseCid(block.cid), bytes: block.bytes }])
   const request = { lines: [lineOf(encodePin(saved))], blocks }
-  const [result] = await restorePins(parts, request, { allowIncomplete: false, statesPrivacy }, signal)
+  const [result] = await restorePins(
+    parts,
+    request,
+    { allowIncomplete: false, statesPrivacy, withShares: false },
+    signal
+  )
   return [stored, result!.note]
 }
 

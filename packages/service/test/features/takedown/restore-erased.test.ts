@@ -46,7 +46,12 @@ it('restores the pins of a request that contain no erased block, and stores no s
   const everywhere = { allocations: [], replicationFactorMin: -1, replicationFactorMax: -1 }
   const lines = blocks.map(({ cid }) => lineOf(encodePin(testPin(1, { ...everywhere, cid: String(cid) }))))
   const request = { lines, blocks: ReadableStream.from(blocks) }
-  const results = await restorePins(parts, request, { allowIncomplete: true, statesPrivacy: true }, t.signal)
+  const results = await restorePins(
+    parts,
+    request,
+    { allowIncomplete: true, statesPrivacy: true, withShares: false },
+    t.signal
+  )
   assert.deepEqual(
     results.map(({ outcome, note }) => [outcome, note.includes('erased')]),
     [
