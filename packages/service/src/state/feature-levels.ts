@@ -15,8 +15,11 @@ export const MIN_LEVEL = 15
 /** The level of private pins, public trees and the policy of the cluster. */
 export const PRIVACY_LEVEL = 16
 
+/** The level of the records that safe defaults rely on, such as which job has written the destination of a sync. */
+export const SAFE_DEFAULTS_LEVEL = 17
+
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 16
+export const SUPPORTED_LEVEL = SAFE_DEFAULTS_LEVEL
 
 /**
  * The request needs a feature that stays off until every server supports it. Another peer recognizes this error by the
