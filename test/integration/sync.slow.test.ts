@@ -428,12 +428,12 @@ describe('sync', () => {
     assert.equal((await peer.sync({ maxDelete: 40 })).deleted, 40)
   })
 
-  it('warns of secrets in a public tree', async () => {
+  it('refuses secrets in a public tree', async () => {
     const peer = new Destination()
     for (const path of ['.env', '.env.example', 'a/.git/config', 'id_rsa', 'id_rsa.pub', 'tls.key'])
       peer.write(path, 'x')
-    await peer.sync()
-    assert.match(peer.warnings.join(), /is public.*: \.env, a\/\.git, id_rsa, tls\.key\. /)
+    await assert.rejects(peer.sync(), /nothing was stored.*: \.env, a\/\.git, id_rsa, tls\.key\. /)
+    assert.equal((await peer.sync({ allowsSecrets: true })).added, 6)
   })
 
   it('deletes nothing because of an empty source', async () => {

@@ -156,7 +156,7 @@ describe('add', () => {
           : receive(stream(items))
         ).answer(request, response)
     })
-    const add = (...words: string[]): ReturnType<typeof run> => run(peer, [...words, '-r', join(folder, 'd')])
+    const add = (...words: string[]): ReturnType<typeof run> => run(peer, [...words, '-rH', join(folder, 'd')])
     assertRun(await add('add', '-q'), { out: `${cid}\n${otherCid}\n` })
     assertRun(await add('add', '-Q'), { out: `${otherCid}\n` })
     assertRun(await add('add', '--no-stream'), { out: `added ${cid} d/b\nadded ${otherCid} d\n` })

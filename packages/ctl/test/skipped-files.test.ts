@@ -17,7 +17,7 @@ it('names skipped hidden files, but not all of them, and the option that include
     ['publish', '-q', '--name=blog'],
     ['add', '-q', '-r']
   ]) {
-    const { err } = await run(peer, [...words, site], { tty: words[0] === 'add' })
+    const { err } = await run(peer, [...words, site])
     assert.match(
       err,
       /^warning: skipped hidden files: site\/\.a\\x1b.*site\/docs\/\.well-known and 20 more\. Use --hidden .*\n$/

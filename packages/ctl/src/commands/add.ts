@@ -23,7 +23,7 @@ import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { openBar, type ProgressBar } from '../progress.ts'
-import { warnOfSecrets } from '../secrets.ts'
+import { refusePinnedSecrets, refuseSecretsInPublicTree, secretFlags } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { isOpenFile, isUrl, measureSources, nameOf, openSources } from '../sources.ts'
 
@@ -179,6 +179,7 @@ export const command: Command = {
     format: { type: 'string', default: 'unixfs', describe: 'unixfs for files, or car for the blocks of a CAR file' },
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files in directories' },
     ...excludeFlags,
+    ...secretFlags,
     ...shapeFlags,
     ...extendedFlags,
     shard: {
@@ -222,9 +223,17 @@ export const command: Command = {
       { ...walk, skipped, secrets },
       showsProgress(args) ? undefined : ONE_REQUEST_BYTES
     )
-    // Scripts written for `ipfs-cluster-ctl` expect no such warning, so only a terminal gets it.
-    if (context.io.stderrIsTty) await skipped.warn(context)
-    if (options.onlyHash !== true && options.private !== true) await warnOfSecrets(context, secrets)
+    const pinsUnasked = toFiles !== undefined && unpinned === undefined && options.private === undefined
+    if (pinsUnasked && !(await context.client.files.status({ signal: context.signal })).isPublic)
+      throw new CtlError(
+        'the tree is private, but the pin of this upload would publish it. Add --no-pin, --private or --public'
+      )
+    if (options.onlyHash !== true && !args.flag('allow-secrets')) {
+      if (toFiles !== undefined) await refuseSecretsInPublicTree(context, secrets)
+      const isOnlyInTree = toFiles !== undefined && options.noPin === true
+      if (options.private !== true && !isOnlyInTree) await refusePinnedSecrets(context, secrets)
+    }
+    await skipped.warn(context)
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {

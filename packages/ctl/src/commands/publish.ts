@@ -11,7 +11,7 @@ import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
 import { openBar } from '../progress.ts'
-import { warnOfSecrets } from '../secrets.ts'
+import { refuseSecrets, secretFlags } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { listFolder, measureSources, type WalkOptions } from '../sources.ts'
 
@@ -35,6 +35,7 @@ export const command: Command = {
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files, such as .well-known' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID' },
     ...excludeFlags,
+    ...secretFlags,
     ...placementFlags,
     'wait-timeout': {
       alias: 'wt',
@@ -59,8 +60,8 @@ export const command: Command = {
     const folder = siteFolder(args.operands[0] ?? '', walk)
     const [skipped, secrets] = [new SkippedFiles(), []]
     const totalBytes = await measureSources([folder], { ...walk, skipped, secrets }, quiet ? -1 : undefined)
+    if (!args.flag('allow-secrets')) refuseSecrets(secrets)
     await skipped.warn(context)
-    await warnOfSecrets(context, secrets)
     const bar = quiet ? undefined : await openBar(context, totalBytes)
     const { uploadVersion } = await import('../sync/upload-version.ts')
     const cid = await uploadVersion(context, { source: folder, name, pin, keep, walk, bar }).finally(() => bar?.clear())

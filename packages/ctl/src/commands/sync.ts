@@ -12,6 +12,7 @@ import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import { openBar } from '../progress.ts'
+import { secretFlags } from '../secrets.ts'
 import { listPaths } from '../skipped-files.ts'
 import { checkMaxDelete } from '../sync/guards.ts'
 import { type SyncOutcome, syncFolder } from '../sync/sync-folder.ts'
@@ -43,6 +44,7 @@ export const command: Command = {
       describe: 'Fail and change nothing if more files than this would be deleted. Moved files do not count'
     },
     ...excludeFlags,
+    ...secretFlags,
     'delete-excluded': { type: 'boolean', describe: 'Also delete the excluded files from the destination' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID, without the progress and the summary' },
     ...shapeFlags
@@ -63,6 +65,7 @@ export const command: Command = {
       source: checkedFolder(folder),
       excludes: await readExclusions(args, context, [folder]),
       deleteExcluded: args.flag('delete-excluded'),
+      allowsSecrets: args.flag('allow-secrets'),
       maxDelete,
       path,
       options: { ...addDefaultsOf(shape.profile), ...shape, hidden: true },

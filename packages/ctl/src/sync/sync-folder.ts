@@ -14,7 +14,7 @@ import {
 import { CtlError, errorMessage } from '../io.ts'
 import { printable } from '../layout.ts'
 import type { ProgressBar } from '../progress.ts'
-import { warnOfSyncedSecrets } from '../secrets.ts'
+import { refuseSecretsInPublicTree } from '../secrets.ts'
 import { listPaths } from '../skipped-files.ts'
 import { CacheFile, openCacheFolder } from './cache.ts'
 import { type Comparison, type Counts, compare } from './compare.ts'
@@ -55,6 +55,7 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
   readonly dryRun?: boolean
   readonly force?: boolean
   readonly deleteExcluded?: boolean
+  readonly allowsSecrets?: boolean
   readonly maxDelete?: number | undefined
   readonly partBytes?: number
   readonly openBar?: ((totalBytes: number) => Promise<ProgressBar>) | undefined
@@ -193,7 +194,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       ...{ deleted: counts.deleted, moved: counts.moved, scan: local.scan, keepMs, problems }
     })
     try {
-      if (count === 1) await warnOfSyncedSecrets(context, local.scan.secrets)
+      if (!request.allowsSecrets) await refuseSecretsInPublicTree(context, local.scan.secrets)
       // Without a previous version there is nothing to compare with, and each file is read only once.
       if ((await checkDestination(request, difference, local, gone)) || dryRun) {
         const sinceMs = performance.now()
