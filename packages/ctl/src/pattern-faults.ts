@@ -1,11 +1,12 @@
 /**
- * Finds the patterns of `--exclude` that cannot do what they seem to. A shell completes paths from the current folder,
- * but a pattern has the syntax of `.gitignore`, and is relative to the source. Used by `exclusions.ts`.
+ * Finds the patterns of `--exclude` and `--exclude-from` that cannot do what they seem to. A shell completes paths from
+ * the current folder, but a pattern has the syntax of `.gitignore`, and is relative to the source. Used by
+ * `exclusions.ts`.
  */
 
 import { lstatSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { isAbsolute, join, posix, relative, sep } from 'node:path'
+import { basename, isAbsolute, join, posix, relative, resolve, sep } from 'node:path'
 import { orUndefined } from '@quorate/base'
 
 export interface PatternFault {
@@ -23,7 +24,7 @@ export interface PatternSetting {
 }
 
 const WILDCARD = /[*?[\\]/
-const RELATIVE = 'a pattern is relative to the source, and has no "." or ".." in it'
+const RELATIVE = 'a pattern is a path within the source, without ".", ".." or "~"'
 
 const escaped = (path: string): string => path.replace(/[\\*?[\]]|^[#!]| $/g, '\\$&')
 const entryAt = (path: string) => orUndefined(() => lstatSync(path))
@@ -38,6 +39,14 @@ export function faultOf(pattern: string, setting: PatternSetting): PatternFault 
     const fault = /^!#/.test(pattern) ? undefined : faultOf(pattern.slice(1), setting)
     return fault && { ...fault, instead: fault.instead.map((one) => `!${one}`) }
   }
+  const exists = (path: string): boolean => sources.some((source) => entryAt(join(source, path)) !== undefined)
+  // A backslash escapes the next character. Before an ordinary one, or after a folder, it was meant as a separator.
+  const [, folder, next = ''] = /^([^\\]+)\\(.?)/.exec(pattern) ?? []
+  const isSeparator = /[\p{L}\p{N}_]/u.test(next) || /^(?:\.\.?|[a-z]:)$/i.test(folder ?? '')
+  if (folder !== undefined && (isSeparator || (/[*.]/.test(next) && exists(`${folder}/`))) && !exists(pattern)) {
+    const withSlashes = pattern.replaceAll('\\', '/')
+    return { why: 'folders are separated by "/"', instead: faultOf(withSlashes, setting)?.instead ?? [withSlashes] }
+  }
   const hasDots = /(?:^|\/)\.\.?(?:\/|$)|\/\//.test(pattern)
   const parts = pattern.split('/')
   const literal = parts
@@ -46,9 +55,12 @@ export function faultOf(pattern: string, setting: PatternSetting): PatternFault 
       [...parts, '*'].findIndex((part) => WILDCARD.test(part))
     )
     .join('/')
-  const meant = sources.map((source) => pathInSource(parts, source)).find((path) => path !== undefined)
+  const meant = sources
+    .map((source) => pathInSource(parts, source) ?? pathAfterName(pattern, source))
+    .find((path) => path !== undefined)
   const isAsMeant = meant === undefined || meant === posix.join('/', pattern)
-  if (hasDots || (!isAsMeant && !sources.some((source) => entryAt(join(source, literal))))) {
+  if (meant === undefined && pattern.startsWith('~/') && !exists('~')) return { why: RELATIVE, instead: [] }
+  if (hasDots || (!isAsMeant && (literal === '' || !exists(literal)))) {
     const path = meant ?? (parts.includes('..') ? '/' : posix.join(pattern.startsWith('./') ? '/' : '', pattern))
     const entry = sources.map((source) => entryAt(join(source, path))).find(Boolean)
     return { why: RELATIVE, instead: /^[./]+$/.test(path) ? [] : [entry ? escaped(path) : path] }
@@ -66,6 +78,12 @@ export function faultOf(pattern: string, setting: PatternSetting): PatternFault 
   const [, before, list, after] = (bare.includes('{') && /^([^{]*)\{([^{}]*,[^{}]*)\}([^{]*)$/.exec(pattern)) || []
   if (list === undefined) return undefined
   return { why: 'braces are not expanded', instead: list.split(',').map((one) => before + one + after) }
+}
+
+/** If a pattern begins with the source's own name, as it would for `rsync` or `tar`, returns the path after that. */
+function pathAfterName(pattern: string, source: string): string | undefined {
+  const [, first, rest] = /^(?:\.?\/|\*\*\/)?([^/]+)(\/.+)$/.exec(pattern) ?? []
+  return first === basename(resolve(source)) && entryAt(join(source, first)) === undefined ? rest : undefined
 }
 
 /** Reads a pattern as a shell would read a path. If that leads into the source, returns the path from its top. */

@@ -39,7 +39,13 @@ describe('a pattern on the command line', () => {
       ['#draft#', '\\#draft#', '#draft#'],
       ['!urgent', '\\!urgent', '!urgent'],
       ['photo [1].jpg', 'photo \\[1\\].jpg', 'photo [1].jpg'],
-      ['notes/', 'notes', 'notes']
+      ['notes/', 'notes', 'notes'],
+      ['data/payroll', '/payroll', 'payroll/'],
+      ['/data/payroll/*.csv', '/payroll/*.csv', 'payroll/2026.csv'],
+      ['**/data/payroll', '/payroll', 'payroll/'],
+      ['.\\payroll', '/payroll', 'payroll/'],
+      ['payroll\\2026.csv', 'payroll/2026.csv', 'payroll/2026.csv'],
+      ['payroll\\*.csv', 'payroll/*.csv', 'payroll/2026.csv']
     ] as const
     for (const [pattern, instead, path] of cases) {
       assert.deepEqual(check(pattern)?.instead, [instead], pattern)
@@ -49,12 +55,12 @@ describe('a pattern on the command line', () => {
     }
     assert.deepEqual(check('*.{jpg,png}')?.instead, ['*.jpg', '*.png'])
     assert.deepEqual(check('!./docs', true)?.instead, ['!/docs'])
-    for (const pattern of ['', '.', '../other']) assert.deepEqual(check(pattern)?.instead, [], pattern)
+    for (const pattern of ['', '.', '../other', '~/other']) assert.deepEqual(check(pattern)?.instead, [], pattern)
   })
 
   it('is accepted if it can match', () => {
     const patterns = ['payroll', '/payroll', 'payroll/', 'docs/*.txt', '**/cache', '*.tmp', '.git', '/tmp', '/var/log']
-    for (const pattern of [...patterns, '*.[oa]', '.*', '*', '/*', 'a..b'])
+    for (const pattern of [...patterns, '*.[oa]', '.*', '*', '/*', 'a..b', 'data', '/data', 'a\\*', 'a\\ b'])
       assert.equal(check(pattern), undefined, pattern)
     assert.equal(check('!docs', true), undefined)
   })
@@ -72,18 +78,24 @@ describe('a pattern on the command line', () => {
     ['sync', source, '/data'],
     ['publish', '--name', 'site', source]
   ])
-    it(`makes ${words[0]} warn, and ask in a terminal before it sends anything`, async () => {
+    it(`makes ${words[0]} fail before it sends anything, also if it is in a file`, async () => {
       await using peer = await FakePeer.start({})
-      const all = [...words, '--exclude', './payroll']
-      const asked = await run(peer, all, { ask: async () => 'n' })
-      assert.match(
-        asked.err,
-        /--exclude '.\/payroll' has no effect: .* Write --exclude '\/payroll'\n.*nothing was changed/
-      )
-      assert.deepEqual([asked.code, peer.requests], [1, []])
-      assert.match((await run(peer, all)).err, /has no effect/)
-      assert.notDeepEqual(peer.requests, [])
+      const typed = await run(peer, [...words, '--exclude', './payroll'])
+      assert.match(typed.err, /--exclude '.\/payroll' cannot match: .* Write --exclude '\/payroll'\n/)
+      const list = join(top, 'list')
+      writeFileSync(list, '# ./comment\n\n!docs\nnotes/\nnotes\ndata/payroll\n')
+      const listed = await run(peer, [...words, '--exclude-from', list])
+      assert.match(listed.err, /^[^']*'data\/payroll' in line 6 of .*list" cannot match: .* Write '\/payroll'\n/)
+      assert.deepEqual([typed.code, listed.code, peer.requests], [1, 1, []])
     })
+
+  it('is refused if it excludes one of the paths to add', async () => {
+    await using peer = await FakePeer.start({})
+    const paths = ['docs', 'payroll'].map((name) => join(source, name))
+    const { code, err } = await run(peer, ['add', '-r', ...paths, '--exclude', 'payroll/'])
+    assert.deepEqual([code, peer.requests], [1, []])
+    assert.match(err, /payroll" is excluded, but it is also a path to add/)
+  })
 })
 
 it('refuses a file of patterns that is not Unicode, because a misread pattern would exclude nothing', async () => {

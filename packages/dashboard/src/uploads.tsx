@@ -23,6 +23,8 @@ interface Destination {
   readonly choice?: Choice | undefined
   /** The files and folders that the browser cannot read. */
   readonly unread?: readonly string[] | undefined
+  /** The number of hidden files that were left out. */
+  readonly hidden?: number
 }
 
 interface Upload extends Destination {
@@ -31,7 +33,6 @@ interface Upload extends Destination {
   readonly sources: readonly AddSource[]
   /** What the user can do, if the upload has stopped because its name is taken. */
   readonly choices?: readonly Choice[]
-  /** The number of hidden files that were left out. */
   readonly hidden: number
   /** The version number. Set once the name points to this upload. */
   readonly version?: number | undefined
@@ -59,8 +60,8 @@ const change = (id: number, values: Partial<Upload>): void => {
 }
 
 /**
- * True for hidden files and everything in hidden folders. As in `quorate-ctl publish`, they are left out of a site,
- * because `.git` and `.env` must not become public.
+ * True for hidden files and everything in hidden folders. As in `quorate-ctl add -r`, they are left out of a pin and
+ * of a site, because `.git` and `.env` must not become public. The tree is private, and keeps them as it does for `sync`.
  */
 const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
 
@@ -72,23 +73,20 @@ function describeUnread(entries: readonly string[]): string {
 
 /** Adds an upload to the queue. Uploads run one at a time. */
 export function enqueue(name: string, all: readonly AddSource[], destination: Destination): void {
-  const { site, unread = [] } = destination
+  const { site, folder, unread = [] } = destination
   // A site that lacks files must not replace one that works.
   if (unread.length > 0 && (site !== undefined || all.length === 0)) {
     showNotice(`${shortName(name) || 'It'} is not added. ${describeUnread(unread)}`, true)
     return
   }
-  const sources = site === undefined ? all : all.filter((source) => !isHidden(source))
+  const sources = folder !== undefined && site === undefined ? all : all.filter((source) => !isHidden(source))
   const filesOf = (some: readonly AddSource[]) =>
     some.map(({ content }) => content).filter((file) => file instanceof Blob)
   const files = filesOf(sources)
-  const hidden = filesOf(all).length - files.length
+  const hidden = destination.hidden ?? filesOf(all).length - files.length
   // Reject an empty folder, so that a failed build does not replace the site.
-  if (site !== undefined && files.length === 0) {
-    showNotice(
-      `${shortName(name)} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`,
-      true
-    )
+  if ((site !== undefined || hidden > 0) && files.length === 0) {
+    showNotice(`${shortName(name)} is not added, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`, true)
     return
   }
   const bytes = files.reduce((sum, { size }) => sum + size, 0)
@@ -175,7 +173,7 @@ function UploadLine(upload: Upload) {
   }
   const repeat = (choice: Choice | undefined): void => {
     cancel()
-    enqueue(name, upload.sources, { site, folder: choice?.folder ?? folder, choice, unread })
+    enqueue(name, upload.sources, { site, folder: choice?.folder ?? folder, choice, unread, hidden })
   }
   const leftOut = unread.length > 0 && <p class="failure">Not everything is included. {describeUnread(unread)}</p>
   const place =

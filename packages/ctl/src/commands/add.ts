@@ -207,7 +207,7 @@ export const command: Command = {
     if (waits && unpinned !== undefined)
       throw new CtlError(`--wait cannot be combined with --${unpinned}, because there is no pin to wait for`)
     const withStats = options.preserveMode === true || options.preserveMtime === true
-    const excludes = await readExclusions(args, context, args.operands)
+    const excludes = await readExclusions(args, args.operands)
     if (excludes && options.format === 'car') throw new CtlError('files cannot be excluded from a CAR file')
     const walk = {
       recursive: args.flag('recursive'),

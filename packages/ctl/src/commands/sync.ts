@@ -63,7 +63,7 @@ export const command: Command = {
       )
     const report = await syncFolder(context, {
       source: checkedFolder(folder),
-      excludes: await readExclusions(args, context, [folder]),
+      excludes: await readExclusions(args, [folder]),
       deleteExcluded: args.flag('delete-excluded'),
       allowsSecrets: args.flag('allow-secrets'),
       maxDelete,

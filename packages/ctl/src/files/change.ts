@@ -57,7 +57,7 @@ async function write(args: Arguments, context: Context): Promise<void> {
     ...callOf(args, context),
     offset: readBytes(args, 'offset'),
     create: args.flag('create'),
-    truncate: args.flag('truncate'),
+    truncate: args.has('truncate') ? args.flag('truncate') : !args.has('offset'),
     rawLeaves: args.has('raw-leaves') ? args.flag('raw-leaves') : undefined
   }
   const count = readBytes(args, 'count') ?? Number.POSITIVE_INFINITY
@@ -74,12 +74,16 @@ export const changeCommands: readonly FilesCommand[] = [
   {
     name: 'files write',
     describe: 'Write a local file, or standard input, into a file of the tree',
-    examples: ['files write --create --truncate --parents /site/index.html index.html'],
+    examples: ['files write --create --parents /site/index.html index.html'],
     options: {
       create: { alias: 'e', type: 'boolean', describe: 'Create the file if it does not exist' },
-      truncate: { alias: 't', type: 'boolean', describe: 'Empty the file first. Otherwise its later bytes stay' },
+      truncate: { alias: 't', type: 'boolean', describe: 'Empty the file first. This is the default without --offset' },
       parents,
-      offset: { alias: 'o', type: 'string', describe: 'Begin to write at this byte' },
+      offset: {
+        alias: 'o',
+        type: 'string',
+        describe: 'Begin to write at this byte, and keep the other bytes of the file'
+      },
       count: { alias: 'n', type: 'string', describe: 'Write at most this many bytes' },
       'raw-leaves': { type: 'boolean', describe: 'Store new content in raw blocks' },
       ...cidFlags,
