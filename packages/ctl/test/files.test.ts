@@ -13,6 +13,9 @@ it('sends the options of each change, and prints the new root', async () => {
     'rm -r /a': 'rm?path=%2Fa&recursive=true',
     'chmod 0 /a': 'chmod?path=%2Fa&mode=0',
     'touch --mtime 0 /a': 'touch?path=%2Fa&mtime=0',
+    'write /a /dev/null': 'write?path=%2Fa&truncate=true',
+    'write -o 0 /a /dev/null': 'write?path=%2Fa&offset=0',
+    'write --truncate=false /a /dev/null': 'write?path=%2Fa',
     'write -et -o 1KiB --raw-leaves=false /a /dev/null':
       'write?path=%2Fa&offset=1024&create=true&truncate=true&raw-leaves=false'
   }

@@ -48,6 +48,9 @@ interface Upload extends Destination {
 /** The Files page supplies this function, so that its code is not part of the first load. */
 export const treeUploader = Promise.withResolvers<typeof uploadToTree>()
 
+/** The Files page records what the peer has last said about the tree. */
+export const tree = { isPrivate: false }
+
 const uploads = signal<readonly Upload[]>([])
 let lastId = 0
 let queue = Promise.resolve()
@@ -61,7 +64,7 @@ const change = (id: number, values: Partial<Upload>): void => {
 
 /**
  * True for hidden files and everything in hidden folders. As in `quorate-ctl add -r`, they are left out of a pin and
- * of a site, because `.git` and `.env` must not become public. The tree is private, and keeps them as it does for `sync`.
+ * of a site, because `.git` and `.env` must not become public. A private tree keeps them, as it does for `sync`.
  */
 const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
 
@@ -79,7 +82,8 @@ export function enqueue(name: string, all: readonly AddSource[], destination: De
     showNotice(`${shortName(name) || 'It'} is not added. ${describeUnread(unread)}`, true)
     return
   }
-  const sources = folder !== undefined && site === undefined ? all : all.filter((source) => !isHidden(source))
+  const sources =
+    folder !== undefined && site === undefined && tree.isPrivate ? all : all.filter((source) => !isHidden(source))
   const filesOf = (some: readonly AddSource[]) =>
     some.map(({ content }) => content).filter((file) => file instanceof Blob)
   const files = filesOf(sources)

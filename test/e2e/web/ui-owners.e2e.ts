@@ -219,6 +219,13 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
       cid
     )
     await check(admin, 'live')
+
+    await admin.getByLabel('Folder', { exact: true }).setInputFiles(join(files, 'one'))
+    await admin.getByText('Without 1 hidden file').waitFor()
+    // It is the same content as the first version, which has no `.env`.
+    const added = admin.getByRole('region', { name: 'Added' }).getByRole('link', { name: 'one' })
+    assert.ok((await added.getAttribute('href'))?.includes(cid))
+    await button(admin, 'Close').click()
   })
 
   it('signs out when the token is revoked', async () => {

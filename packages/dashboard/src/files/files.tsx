@@ -13,7 +13,7 @@ import { Failure, Filters } from '../parts.tsx'
 import { ChangeCopies, copiesWanted, type Factors } from '../pin-dialogs.tsx'
 import { linkTo, route, searchIn } from '../route.ts'
 import { may } from '../session.ts'
-import { treeUploader } from '../uploads.tsx'
+import { tree, treeUploader } from '../uploads.tsx'
 import { Usage } from '../usage.tsx'
 import { usePolled } from '../use-read.ts'
 import { ItemActions, SelectionActions } from './actions.tsx'
@@ -67,6 +67,7 @@ export function Files() {
   const { cid, after, filter, search } = route.value
   const path = cleaned(route.value.path)
   const [status, error] = usePolled((signal) => client.files.status({ signal }), [changes.value], ASK_AGAIN_MS)
+  if (status !== undefined) tree.isPrivate = !status.isPublic
   const finder: Finder = {
     text: search,
     setText: (text) => searchIn('files', text),
