@@ -114,7 +114,9 @@ describe('a cluster on Kubernetes', { skip }, () => {
   it('serves content without a majority, and is recovered', async (t) => {
     const page = new Section(PAGE, 'Recover from a lost majority')
     // No recovery brings back a pin whose two copies were both on the lost volumes.
-    await bed.run(`${CTL} peers drain quorate-server-1 & ${CTL} peers drain quorate-server-2; wait $!`)
+    await bed.run(
+      `${CTL} peers drain quorate-server-1 & ${CTL} peers drain quorate-server-2 || [ $? = 4 ]; wait $! || [ $? = 4 ]`
+    )
     // The new pods stay pending until the reads were counted.
     await bed.run(`kubectl cordon bed; ${page.take('kubectl delete pvc')}; ${page.take('kubectl delete pod')}`)
     await bed.run('kubectl wait pod/quorate-server-0 --for=condition=Ready=false --timeout=5m')

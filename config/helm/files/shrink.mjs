@@ -17,7 +17,8 @@ const at = (host) => ['--force-http', '--host', `/dns/${host}/tcp/9094`]
 async function ctl(host, ...words) {
   console.log(`quorate-ctl ${words.join(' ')}`)
   const [code] = await once(spawn('quorate-ctl', [...at(host), ...words], { stdio: 'inherit' }), 'close')
-  if (code !== 0) throw new Error(`"quorate-ctl ${words.join(' ')}" has failed at ${host}`)
+  // A drain exits with 4 if the smaller cluster has too few peers for some copies. Each pin then has a copy that stays.
+  if (code !== 0 && code !== 4) throw new Error(`"quorate-ctl ${words.join(' ')}" has failed at ${host}`)
 }
 
 /** Asks the servers that stay. @returns the first one that answers, and the members */

@@ -11,6 +11,7 @@ import {
   parsePeerId,
   waitForStatus
 } from '@quorate/client'
+import { isPrivate } from '@quorate/client/api'
 import type { Options } from 'yargs'
 import { type Arguments, parseOption, readExpiry } from './arguments.ts'
 import type { Context } from './context.ts'
@@ -29,9 +30,9 @@ export const privacyFlags: Record<string, Options> = {
 
 /** @throws {CtlError} if both options of {@link privacyFlags} are given */
 export function readPrivacyFlags(args: Arguments): Pick<PinOptions, 'private'> {
-  const [isPublic, isPrivate] = [args.flag('public'), args.flag('private')]
-  if (isPublic && isPrivate) throw new CtlError('the options --public and --private exclude each other')
-  return isPublic || isPrivate ? { private: isPrivate } : {}
+  const [publishes, withholds] = [args.flag('public'), args.flag('private')]
+  if (publishes && withholds) throw new CtlError('the options --public and --private exclude each other')
+  return publishes || withholds ? { private: withholds } : {}
 }
 
 /** The options that `add` and `pin add` share. */
@@ -189,9 +190,15 @@ export async function finishChange(
     const limit = args.integer('wait-limit') || (target === 'pinned' ? pin.replicationFactorMin : 0)
     info = await waitForCopies(context, pin.cid, target, limit, readWaitTimeout(args))
   }
-  if (args.flag('no-status')) return await printPin(context, pin)
-  info ??= await settledStatus(context, pin.cid)
-  await printStatus(context, info)
+  if (args.flag('no-status')) await printPin(context, pin)
+  else await printStatus(context, info ?? (await settledStatus(context, pin.cid)))
+  if (args.flag('private')) requirePrivate(pin)
+}
+
+/** @throws {CtlError} if a pin for which `--private` was given is public, because somebody else needs it to be */
+export function requirePrivate(pin: Pin): void {
+  if (!isPrivate(pin))
+    throw new CtlError(`strangers can still get ${pin.cid}, despite --private`, { exitCode: exitCodes.incomplete })
 }
 
 /** The maximum time that {@link settledStatus} waits. */

@@ -54,6 +54,7 @@ it('says why a drained peer keeps pins that have other copies', async () => {
   await using peer = await FakePeer.start({ [drain]: json('{"allocated":2,"kept":0,"stuck":0}\n') })
   assertRun(await run(peer, ['peers', 'drain', peerA]), {
     out: '2 pins to move, 0 copies kept until others are confirmed\n',
-    err: `warning: 2 pins stay on ${peerA}, because too few other peers can hold them. Each has a copy on another peer\n`
+    code: 4,
+    err: `error : 2 pins stay on ${peerA}, because too few other peers can hold them. Each has a copy on another peer\n`
   })
 })

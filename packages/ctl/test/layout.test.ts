@@ -175,7 +175,7 @@ serf_lan:
     assert.ok(peer.requests.includes(`DELETE /peers/${peerA}`))
   })
 
-  it('by peers rm: a warning if a peer that is down may have the only copy of a pin', async () => {
+  it('by peers rm: a refusal if a peer that is down may have the only copy of a pin', async () => {
     await using peer = await FakePeer.start({
       'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
       'GET /pins': [
@@ -190,16 +190,17 @@ serf_lan:
       [`DELETE /peers/${peerA}`]: nothing
     })
     const remove = () => run(peer, ['peers', 'rm', peerA])
-    assert.match(
-      (await remove()).err,
-      new RegExp(`^warning: .* has a copy of 2 pins: ${cid}, ${cid}\\. Keep the folder`)
-    )
+    assert.match((await remove()).err, new RegExp(`has a copy of 2 pins: ${cid}, ${cid}\\. Nothing was removed`))
     assertRun(await remove(), {})
-    assert.match((await remove()).err, /^warning: cannot check whether .* the leader is gone/)
-    assert.equal(peer.requests.filter((request) => request.startsWith('DELETE')).length, 3)
+    assert.match((await remove()).err, /cannot check whether .* the leader is gone.*--allow-loss/)
+    assert.match((await run(peer, ['force-leave', peerA])).err, /Nothing was removed/)
+    const removals = () => peer.requests.filter((request) => !request.startsWith('GET')).length
+    assert.equal(removals(), 1)
+    assert.equal((await run(peer, ['peers', 'rm', '--allow-loss', peerA])).code, 0)
+    assert.equal(removals(), 2)
   })
 
-  it('by peers rm: a warning about a tree only if none of its versions has another copy', async () => {
+  it('by peers rm: a refusal for a tree only if none of its versions has another copy', async () => {
     const version = (mark: string, status: Parameters<typeof statusText>[0]): string =>
       JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata: { 'quorate-tree': mark } })
     await using peer = await FakePeer.start({
@@ -214,7 +215,7 @@ serf_lan:
     assert.match((await run(peer, ['peers', 'rm', peerA])).err, /has a copy of 1 pin: /)
   })
 
-  it('by peers rm: a warning about a user’s pin that has the mark of a tree', async () => {
+  it('by peers rm: a refusal for a user’s pin that has the mark of a tree', async () => {
     const metadata = { 'quorate-tree': 'files' }
     const marked = (status: Parameters<typeof statusText>[0]): string =>
       JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata })

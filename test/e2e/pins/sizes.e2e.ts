@@ -65,7 +65,8 @@ it('shows the same sizes through each peer, whichever node has measured them', {
   assert.match((await client.ctl('pin', 'ls', '--largest', '0')).stderr, /--largest must be from 1 to 1000, not "0"/)
 
   await client.stop('SIGKILL')
-  const { stdout, stderr } = await server.ctl('pin', 'ls', '--largest', '1')
+  const { code, stdout, stderr } = await server.ctl('pin', 'ls', '--largest', '1')
+  assert.equal(code, 4)
   assert.match(stdout, new RegExp(`^ +100 kB \\| ${small} \\| small \\|.*\\n$`))
   assert.match(stderr, /^warning: pins of .* may be missing: /)
   await rm(join(client.folder, 'sizes'), { recursive: true })

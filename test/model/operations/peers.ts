@@ -148,7 +148,7 @@ export const peerOperations: Operations = {
       for (const { keepers } of world.entries) keepers.delete(peer.daemon.id)
       // A peer that is down cannot give its content away.
       if (!peer.isRunning) await harm(world, peer, world.blocks)
-      const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', peer.daemon.id)
+      const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', '--allow-loss', peer.daemon.id)
       const members = await world.eventually(() => others[0]!.daemon.client.id())
       if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
         demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
@@ -191,7 +191,12 @@ export const peerOperations: Operations = {
           entry.destroy()
       }
       world.hadFault = world.hadLoss = true
-      const { code, stdout, stderr } = await cluster.running[0]!.daemon.ctl('peers', 'rm', old.daemon.id)
+      const { code, stdout, stderr } = await cluster.running[0]!.daemon.ctl(
+        'peers',
+        'rm',
+        '--allow-loss',
+        old.daemon.id
+      )
       demand(code === 0, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
       return true
     }

@@ -27,7 +27,9 @@ const denial = {
   /** The other CIDs of the same content, which are denied and allowed together with it. */
   variants: s.optional(s.list(s.cid)),
   /** Why the variants could not be computed. Present only in the response to the request that created the denial. */
-  variantsError: s.named('variants_error', s.optional(s.text))
+  variantsError: s.named('variants_error', s.optional(s.text)),
+  /** Set with `variantsError` if the cluster has the content, so that its variants could have been denied. */
+  isIncomplete: s.named('incomplete', s.optional(s.boolean))
 }
 /** A block that no peer serves or accepts. */
 export interface Denial extends s.Shape<typeof denial> {}
@@ -38,7 +40,9 @@ const variants = {
   /** Why the variants could not be computed. If this is set, `cids` may be incomplete. */
   error: s.optional(s.text),
   /** Set while the peer is still reading the content. A later line of the response has the result. */
-  working: s.optional(s.boolean)
+  working: s.optional(s.boolean),
+  /** Set with `error`, unless the cause is that the content is empty or that no peer has any of it. */
+  isIncomplete: s.named('incomplete', s.optional(s.boolean))
 }
 /**
  * The variants of a CID: the other CIDs that the same file or folder gets from the different ways in which Quorate adds

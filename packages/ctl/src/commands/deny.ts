@@ -3,7 +3,7 @@
 import { ApiError, type Denial, denialCodec, parseHashTimeout, parseHumanDuration } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { CommandEntry } from '../command.ts'
-import { CtlError, exitCodes } from '../io.ts'
+import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutSecond, printable } from '../layout.ts'
 import { contentOf, noVersions, targetOperand as operands, readTreeTarget } from './takedown-targets.ts'
 
@@ -62,11 +62,14 @@ export const commands: readonly CommandEntry[] = [
       if (args.text('reason').trim() === '') throw new CtlError('"deny add" needs --reason')
       const contents = (await target?.versions())?.map(({ cid }) => cid) ?? given
       if (contents.length === 0) throw noVersions(target!.path)
+      let isIncomplete = false
       for (const content of contents) {
         const denial = await client.denials.add(content, args.text('reason'), options)
         await print(denialCodec, denial, layoutDenial)
         if (denial.variantsError !== undefined) await context.warn(uncovered(denial.variantsError))
+        isIncomplete ||= denial.isIncomplete === true
       }
+      if (isIncomplete) throw new QuietExit(exitCodes.incomplete)
     }
   },
   {

@@ -16,7 +16,7 @@ import {
 import { routes } from '@quorate/client/api'
 import { type CommandEntry, lazy } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
-import { CtlError } from '../io.ts'
+import { CtlError, exitCodes } from '../io.ts'
 import { layoutRaftLeader, layoutRaftPeer } from '../layout.ts'
 import { printPeers } from '../views.ts'
 
@@ -152,8 +152,9 @@ export const commands: readonly CommandEntry[] = [
               : `. ${removed} of them are in the trash, which keeps their content: "pin purge" gives it up`)
         )
       if (allocated > 0)
-        await context.warn(
-          `${allocated} pins stay on ${peer}, because too few other peers can hold them. Each has a copy on another peer`
+        throw new CtlError(
+          `${allocated} pins stay on ${peer}, because too few other peers can hold them. Each has a copy on another peer`,
+          { exitCode: exitCodes.incomplete }
         )
     }
   },

@@ -11,7 +11,7 @@ import {
 } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
-import { CtlError } from '../io.ts'
+import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPin } from '../layout.ts'
 import { listView, sizedPinTable } from '../views.ts'
 
@@ -42,4 +42,5 @@ export async function listLargest(args: Arguments, context: Context): Promise<vo
   const { pins, reported, gaps } = await client.sizes.largest(limit, { signal })
   await printSized(context, [...pins, ...reported])
   for (const { peer, peername, reason } of gaps) await warn(`pins of ${peername || peer} may be missing: ${reason}`)
+  if (gaps.length > 0) throw new QuietExit(exitCodes.incomplete)
 }

@@ -15,7 +15,7 @@ import {
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { CtlError } from '../io.ts'
+import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { counted, layoutSecond, printable } from '../layout.ts'
 import { parseMoment } from '../moments.ts'
 import { listView, relative } from '../views.ts'
@@ -130,6 +130,7 @@ export const pinRestore: Command = {
         `the content of ${counted(collected, 'pin')} has been collected: no peer has all blocks. Add it again, or restore it from a backup`
     ].filter((problem) => problem !== false)
     if (problems.length > 0) throw new CtlError(problems.join(', and '))
+    if (unknown > 0) throw new QuietExit(exitCodes.incomplete)
   }
 }
 

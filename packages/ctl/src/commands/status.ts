@@ -33,7 +33,7 @@ export const command: Command = {
     const filterText = args.text('filter')
     if (args.flag('count') && (cids.length > 0 || filterText !== ''))
       throw new CtlError('option --count counts all pins: it cannot be combined with CIDs or --filter')
-    if (cids.length > 0 && filterText !== '') await context.warn('--filter has no effect if CIDs are given')
+    if (cids.length > 0 && filterText !== '') throw new CtlError('option --filter cannot be combined with CIDs')
     const filter = cids.length > 0 ? undefined : args.parsed('filter', parseStatuses)
     const query = { local, cids, signal, ...(filter === undefined ? {} : { filter }) }
     if (args.flag('watch')) {

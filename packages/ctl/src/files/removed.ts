@@ -8,6 +8,7 @@ import {
   removedFileCodec,
   restoredFileCodec
 } from '@quorate/client'
+import { CtlError, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import { parseMoment } from '../moments.ts'
 import { listPaths } from '../skipped-files.ts'
@@ -49,8 +50,9 @@ export const removedCommands: readonly FilesCommand[] = [
       }
       const count = await printRemoved(context, rows())
       if (cutOff.size > 0)
-        await context.warn(
-          `the list is cut off: it lacks removed files in ${listPaths([...cutOff])}. Ask for their subfolders to see more`
+        throw new CtlError(
+          `the list is cut off: it lacks removed files in ${listPaths([...cutOff])}. Ask for their subfolders to see more`,
+          { exitCode: exitCodes.incomplete }
         )
       if (count === 0 && io.stderrIsTty)
         await io.writeErr('no removed files. They are kept only if the tree has a retention period. See "files keep"\n')

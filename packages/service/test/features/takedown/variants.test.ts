@@ -106,6 +106,7 @@ describe('the variants of a CID', () => {
     const { add, blocks, variants } = cluster()
     const cid = await add({ a: Buffer.alloc(30_000_000) })
     assert.match((await variants(cid, 1)).error!, /longer than 1ms/)
+    assert.equal((await variants(cid, 1)).isIncomplete, true)
     blocks.delete(blocks.keys().next().value!)
     assert.match((await variants(cid)).error!, /no peer that is up has the block Qm/)
     assert.deepEqual((await variants(await add({ a: Buffer.alloc(0) }))).cids, [])

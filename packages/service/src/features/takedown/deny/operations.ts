@@ -66,7 +66,7 @@ export function denialOperations({
       // If the content was erased, its variants were computed and listed before it was removed. Only the stored
       // forms may be missing, because earlier releases did not look for them.
       const isKnown = listed.length > 1 && listed.some(({ erased }) => erased)
-      const { cids, error } = isKnown
+      const { cids, error, isIncomplete }: Variants = isKnown
         ? await findForms(
             listed.map((entry) => entry.cid),
             hashTimeoutMs,
@@ -74,7 +74,10 @@ export function denialOperations({
           )
         : await compute(cid, hashTimeoutMs, signal)
       const group = cids.length === 0 ? listed : await groupOf(denials, [cid, ...cids], { signal })
-      return { cids: othersOf(cid, [...cids, ...group.map((entry) => entry.cid)]), ...(error && { error }) }
+      return {
+        cids: othersOf(cid, [...cids, ...group.map((entry) => entry.cid)]),
+        ...(error && { error, isIncomplete })
+      }
     },
     async *reportVariants(cid, call) {
       const compute = (signal: AbortSignal) => api.variants(cid, { ...call, signal })
@@ -84,18 +87,19 @@ export function denialOperations({
       refuseIfReadOnly()
       // Deny the CID itself first, because reading the content to compute its variants may take a long time.
       const denial = await denyGroup(denials, request, [], call)
-      const { cids, error } = await api.variants(request.cid, { ...call, hashTimeoutMs })
-      if (cids.length === denial.variants?.length) return { ...denial, ...(error && { variantsError: error }) }
+      const { cids, error, isIncomplete } = await api.variants(request.cid, { ...call, hashTimeoutMs })
+      const failure = error && { variantsError: error, isIncomplete }
+      if (cids.length === denial.variants?.length) return { ...denial, ...failure }
       await confirm?.()
       if ((await groupOf(denials, [request.cid], call)).length === 0)
         throw new ApiError('denial-not-found', `${request.cid} was allowed again meanwhile`)
       try {
-        return { ...(await denyGroup(denials, request, cids, call)), ...(error && { variantsError: error }) }
+        return { ...(await denyGroup(denials, request, cids, call)), ...failure }
       } catch (cause) {
         // `bad-request` means that the list is full. The CID itself is denied, so report only that its variants are
         // not.
         if (errorCode(cause) !== 'bad-request') throw cause
-        return { ...denial, variantsError: (cause as Error).message }
+        return { ...denial, variantsError: (cause as Error).message, isIncomplete: true }
       }
     },
     async remove(given, call = {}) {

@@ -35,9 +35,9 @@ export async function computeVariants(
   timeoutMs: number,
   signal: AbortSignal
 ): Promise<Variants> {
-  const { cids, error } = await hashAgain(readBlocks, text, timeoutMs, signal)
+  const { cids, ...failure } = await hashAgain(readBlocks, text, timeoutMs, signal)
   const others = cids.filter((cid) => !isEmptyBlock(cid)).map(String)
-  return { cids: othersOf(text, others), ...(error && { error }) }
+  return { cids: othersOf(text, others), ...failure }
 }
 
 /**
@@ -72,7 +72,7 @@ async function hashAgain(
   timeoutMs: number,
   outer: AbortSignal,
   onBlock?: (at: number, cid: CID) => void
-): Promise<{ cids: readonly CID[]; error?: string }> {
+): Promise<{ cids: readonly CID[]; error?: string; isIncomplete?: boolean }> {
   const root = parseCid(text)
   if (isEmptyBlock(root)) return { cids: [], error: 'it is empty, and unrelated content has the other CIDs' }
   using deadline = new Deadline(timeoutMs, outer)
@@ -80,6 +80,7 @@ async function hashAgain(
   // Read one block at a time. A peer allows only a few concurrent reads for takedowns, and other takedowns need them
   // too.
   const lock = new Lock()
+  let hasRead = false
   const read = async (cid: CID): Promise<Uint8Array> => {
     // Yield to the event loop. If all blocks are available at once, neither the deadline nor other work would otherwise
     // get to run.
@@ -87,6 +88,7 @@ async function hashAgain(
     signal.throwIfAborted()
     const bytes = inlineBytes(cid) ?? (await lock.run(() => Array.fromAsync(readBlocks([cid], signal))))[0]?.bytes
     if (bytes === undefined) throw new Error(`no peer that is up has the block ${cid}`)
+    hasRead = true
     return bytes
   }
   try {
@@ -95,7 +97,7 @@ async function hashAgain(
   } catch (error) {
     outer.throwIfAborted()
     const late = `reading it takes longer than ${formatDuration(timeoutMs)}. Allow more time with --hash-timeout`
-    return { cids: [], error: signal.aborted ? late : errorMessage(error) }
+    return { cids: [], error: signal.aborted ? late : errorMessage(error), isIncomplete: hasRead || signal.aborted }
   }
 }
 
