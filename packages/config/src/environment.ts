@@ -10,9 +10,10 @@
  * `CLUSTER_BACKUP_TARGET` and the variable in `kubo-variable.ts`. Each variable that has no effect produces a warning.
  */
 
+import type { ConfigProblem } from './errors.ts'
 import { isObject, type JsonObject } from './field.ts'
 import { keysBelow } from './keys.ts'
-import { similarName } from './parse.ts'
+import { isSafeguard, missedSafeguard, similarName } from './parse.ts'
 import { ignoredPlaces, objectAt, type ServiceConfig, sections } from './schema.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -50,17 +51,23 @@ export const textOf = (env: Environment, name: string): string | undefined => en
  *
  * @param optionOf - for each entry of `env` that really comes from a command-line option, the name of that option.
  *   Messages then name the option instead of the variable
- * @returns the variable or option that overrode each key, and messages about the variables that have no effect
+ * @returns the variable or option that overrode each key, messages about the variables that have no effect, and
+ *   a problem for each variable that looks like that of a safeguard which is not set
  */
 export function applyEnvironment(
   document: JsonObject,
   env: Environment,
   optionOf: ReadonlyMap<string, string> = new Map()
-): { readonly variableOf: ReadonlyMap<string, string> } & Pick<ServiceConfig, 'warnings' | 'notices'> {
+): { readonly variableOf: ReadonlyMap<string, string>; readonly misspelt: readonly ConfigProblem[] } & Pick<
+  ServiceConfig,
+  'warnings' | 'notices'
+> {
   const variableOf = new Map<string, string>()
   const known = new Set(otherVariables)
   const warnings: string[] = []
   const notices: string[] = []
+  const unsetSafeguards = new Set<string>()
+  const misspelt: ConfigProblem[] = []
   const ignore = (name: string, reason: string, list = warnings): number =>
     list.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
   if (textOf(env, `${sections.backup.prefix}TARGET`)) document.backup ??= {}
@@ -68,6 +75,7 @@ export function applyEnvironment(
     if (name === undefined) continue
     known.add(name)
     const text = textOf(env, name)
+    if (text === undefined && isSafeguard(path.at(-1)!)) unsetSafeguards.add(name)
     if (text === undefined) continue
     const target = objectAt(document, section.path)
     if (field.options.inert === true) ignore(name, `${key} has no effect in Quorate`, notices)
@@ -78,14 +86,15 @@ export function applyEnvironment(
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || !/^CLUSTER_/i.test(name) || known.has(name)) continue
     const [, reason] = foreignParts.find(([prefix]) => name.startsWith(prefix)) ?? []
+    const meant = similarName(name, known)
     if (reason !== undefined) ignore(name, reason)
-    else warnings.push(unknownVariable(name, known))
+    else if (meant !== undefined && unsetSafeguards.has(meant)) misspelt.push(missedSafeguard(name, meant))
+    else warnings.push(unknownVariable(name, meant))
   }
-  return { variableOf, warnings: warnings.sort(), notices }
+  return { variableOf, warnings: warnings.sort(), notices, misspelt }
 }
 
-function unknownVariable(name: string, known: Iterable<string>): string {
-  const meant = similarName(name, known)
+function unknownVariable(name: string, meant: string | undefined): string {
   return `the environment variable ${name} is not one that Quorate knows, and is ignored${meant === undefined ? '' : `; did you mean ${meant}?`}`
 }
 

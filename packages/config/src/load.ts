@@ -19,7 +19,7 @@ import { mergeDocuments } from './files/merge.ts'
 import { fetchSource, refuseFetchedBackup, refuseFetchedLookups } from './files/remote-source.ts'
 import { readTextFile } from './files/text-file.ts'
 import { chooseKubo, readUsedNode, type UsedNode } from './kubo-variable.ts'
-import { type Findings, parseSection, show, unknownKey } from './parse.ts'
+import { type Findings, parseSection, reportUnknownKey, show } from './parse.ts'
 import {
   type IpfsConnectorSection,
   ignoredPlaces,
@@ -220,7 +220,13 @@ export function readDocument(
   const values = Object.fromEntries(flags.map(({ variable, value }) => [variable, value]))
   const choice = chooseKubo(json, resolve(folder), env, usedNode)
   const flagOf = new Map(flags.map(({ variable, name }) => [variable, name]))
-  const { variableOf, warnings, notices: unused = [] } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
+  const {
+    variableOf,
+    warnings,
+    notices: unused = [],
+    misspelt
+  } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
+  problems.push(...misspelt)
   const changed = applySettings(json, settings)
   const notices = [
     ...unused,
@@ -237,7 +243,7 @@ export function readDocument(
   }
   const findings: Findings = {
     problems,
-    warnings: [...unknownPlaces(json), ...choice.warnings, ...warnings, ...new Set(overridden)],
+    warnings: [...unknownPlaces(json, problems), ...choice.warnings, ...warnings, ...new Set(overridden)],
     variableOf: new Map([...variableOf, ...changed.map(({ option, key }) => [key.name, option] as const)])
   }
   const context = { folder: resolve(folder) }
@@ -370,7 +376,7 @@ function sendLimitProblems(json: JsonObject, env: Readonly<Record<string, string
 }
 
 /** Returns a warning for each unknown top-level key, and for each unknown section below a key such as `api`. */
-function unknownPlaces(json: JsonObject): string[] {
+function unknownPlaces(json: JsonObject, problems: ConfigProblem[]): string[] {
   const places = [
     ...Object.values<SectionSpec>(sections).map(({ path }) => path),
     ...ignoredPlaces.map(({ path }) => path),
@@ -381,13 +387,13 @@ function unknownPlaces(json: JsonObject): string[] {
   for (const [key, value] of Object.entries(json)) {
     const below = places.filter(([first]) => first === key)
     if (below.length === 0) {
-      warnings.push(unknownKey(key, key, new Set(places.map(([first]) => first ?? ''))))
+      reportUnknownKey(key, key, new Set(places.map(([first]) => first ?? '')), { problems, warnings })
       continue
     }
     if (!isObject(value) || below.some((path) => path.length === 1)) continue
     const known = new Set(below.map(([, second]) => second ?? ''))
     for (const component of Object.keys(value)) {
-      if (!known.has(component)) warnings.push(unknownKey(`${key}.${component}`, component, known))
+      if (!known.has(component)) reportUnknownKey(`${key}.${component}`, component, known, { problems, warnings })
     }
   }
   return warnings

@@ -62,7 +62,7 @@ export function parseSection<S extends Shape>(
         : parseField(entry, value, place, context, findings)
   }
   for (const key of Object.keys(json)) {
-    if (!known.has(key)) findings.warnings.push(unknownKey(`${path}.${key}`, key, known))
+    if (!known.has(key)) reportUnknownKey(`${path}.${key}`, key, known, findings)
   }
   // The cast is safe, because the loop above has stored a parsed value for each field of the shape.
   return values as Values<S>
@@ -126,6 +126,35 @@ export function show(value: JsonValue): string {
 export function unknownKey(path: string, key: string, known: Iterable<string>): string {
   const meant = similarName(key, known)
   return `${path} is not a key that Quorate knows, and is ignored${meant === undefined ? '' : `; did you mean ${meant}?`}`
+}
+
+/** The keys and sections without which a peer would be more open, or would keep less, than the operator has meant. */
+const SAFEGUARDS = [
+  ...['network', 'secret', 'trusted_peers', 'invite_only', 'may_read', 'may_pin', 'allowed_networks', 'denylist_files'],
+  ...['anonymous_role', 'basic_auth_credentials', 'basic_auth_roles', 'follower_mode'],
+  ...['backup', 'password', 'password_file', 'identity_file'],
+  ...['keep_removed', 'replication_factor_min', 'replication_factor_max', 'unpin_disable']
+]
+
+export const isSafeguard = (key: string): boolean => SAFEGUARDS.includes(key)
+
+/** The problem of a key or variable that must not be ignored, because it was probably meant as the safeguard `meant`. */
+export const missedSafeguard = (path: string, meant: string): ConfigProblem => ({
+  path,
+  value: undefined,
+  reason: `it is unknown here, and ignoring it may be unsafe. Remove it, or check the spelling and the place of ${meant}`
+})
+
+/** An unknown key is ignored with a warning, unless it is a misspelt safeguard, or a safeguard in the wrong section. */
+export function reportUnknownKey(
+  path: string,
+  key: string,
+  known: Iterable<string>,
+  { problems, warnings }: Pick<Findings, 'problems' | 'warnings'>
+): void {
+  const meant = similarName(key, known) ?? key
+  if (isSafeguard(meant)) problems.push(missedSafeguard(path, meant))
+  else warnings.push(unknownKey(path, key, known))
 }
 
 /**

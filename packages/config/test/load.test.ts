@@ -201,6 +201,19 @@ describe('an invalid configuration', () => {
     assert.throws(() => read(document), /cluster\.peernam is not a key .* did you mean peername\?/)
   })
 
+  it('refuses a safeguard that is misspelt or in the wrong section, instead of running without it', () => {
+    assert.deepEqual(problemsOf(changed(['cluster'], { keep_remove: '72h', network: 'private', colour: 'red' })), [
+      'cluster.keep_remove',
+      'cluster.network'
+    ])
+    assert.deepEqual(problemsOf({ ...changed(['cluster'], {}), backups: {} }), ['backups'])
+    assert.throws(
+      () =>
+        readDocument(changed(['cluster'], {}), '/folder', { CLUSTER_RESTAPI_ANONYMOUS_ROLE: 'none' }, 'service.json'),
+      /CLUSTER_RESTAPI_ANONYMOUS_ROLE.*CLUSTER_RESTAPI_ANONYMOUSROLE/
+    )
+  })
+
   it('never shows a secret', () => {
     for (const document of [
       changed(['cluster'], { secret: 'hunter2' }),
@@ -379,7 +392,7 @@ describe('the environment', () => {
       CLUSTER_PEBBLE_FOLDER: 'x',
       CLUSTER_PEERNAME: 'x',
       CLUSTER_WHATEVER: 'x',
-      cluster_secret: 'x'
+      cluster_peername: 'x'
     }
     const flags = [{ name: '--node', variable: 'CLUSTER_PEERNAME', value: 'y' }]
     const config = readDocument(document, '/folder', env, 'service.json', { flags })
@@ -392,7 +405,7 @@ describe('the environment', () => {
         'CLUSTER_IPFSPROXY_READTIMEOUT is ignored: the section api.ipfsproxy is not in use',
         'CLUSTER_PEBBLE_FOLDER is ignored: Quorate has no datastore.pebble',
         'CLUSTER_WHATEVER is not one that Quorate knows, and is ignored',
-        'cluster_secret is not one that Quorate knows, and is ignored; did you mean CLUSTER_SECRET?',
+        'cluster_peername is not one that Quorate knows, and is ignored; did you mean CLUSTER_PEERNAME?',
         'CLUSTER_PEERNAME is ignored: --node overrides it',
         'CLUSTER_ENABLERELAYHOP is ignored: cluster.enable_relay_hop has no effect in Quorate'
       ]
