@@ -132,7 +132,7 @@ describe('blocked ports', { skip: await skipWithoutFirewall() }, () => {
     }
     const measured = peers.filter(({ disk }) => disk !== undefined).map(({ peername }) => peername)
     assert.deepEqual(measured.sort(), ['a', 'b', 'home'])
-    await b.run('quorate-ctl peers rm c')
+    await b.run('quorate-ctl peers rm --allow-loss c')
     assert.doesNotMatch(await b.run('quorate-ctl peers health'), /^c /m)
   })
 })

@@ -209,7 +209,7 @@ export async function findLostEverywhere(
   const names = down.map((peer) => nameOfPeer(peer)).join(', ')
   throw new MissingCopiesError(
     `nothing was changed, because ${describeLoss(lost[0]!)}, unless it is one that is down: ${names}. ${LOST_TREE_ADVICE}. ` +
-      'To give up a peer that will not return, run `quorate-ctl peers rm`',
+      'To give up a peer that will not return, run `quorate-ctl peers rm --allow-loss`',
     []
   )
 }
