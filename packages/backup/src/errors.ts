@@ -4,6 +4,7 @@
  */
 
 import { errorCode } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
 
 /**
  * The reason for a `BackupError`:
@@ -36,3 +37,7 @@ export const isArchived = (error: unknown): error is Error => error instanceof E
 
 /** True if the error means that the disk or bucket has no space for a file. */
 export const isFull = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'full'
+
+/** True if the error means that the peer does not allow this caller the request. */
+export const isRefusal = (error: unknown): error is ApiError =>
+  error instanceof ApiError && ['role-missing', 'forbidden', 'unauthorized'].includes(error.code)

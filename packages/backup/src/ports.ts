@@ -130,6 +130,8 @@ export interface RestorePinsOptions {
   readonly allowIncomplete?: boolean
   /** If true, the links of shares are turned on again. */
   readonly withShares?: boolean
+  /** Called for each share whose content is restored, but whose link stays off. */
+  readonly onLinkOff?: () => void
   /** Called for each pin that is restored with a limitation, such as fewer copies than it asks for. */
   readonly onNote?: (note: string) => void
   /**
@@ -168,6 +170,10 @@ export interface RestoreDestination {
     signal: AbortSignal,
     options?: RestorePinsOptions
   ): Promise<readonly PinOutcome[]>
+  /** Returns whether the cluster has no pin and no files. */
+  isEmpty(signal: AbortSignal): Promise<boolean>
+  /** Counts the saved names, services or tokens that the cluster does not have. */
+  countLacking(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<number>
   /**
    * Restores the names, the services or the tokens.
    *

@@ -36,8 +36,8 @@ export interface BackupFailure {
 }
 
 /**
- * A kind of data that a restore needs in addition to pins and content. Each kind is enabled by a `with_…` key in the
- * `backup` section of the configuration.
+ * A kind of data that a restore needs in addition to pins and content. Encrypted backups have every kind, unless a
+ * `with_…` key in the `backup` section of the configuration turns it off.
  */
 export type BackupContent = 'names' | 'services' | 'tokens'
 
@@ -78,6 +78,8 @@ export interface BackupRecord {
    * field and the following ones.
    */
   readonly includes?: readonly BackupContent[]
+  /** The kinds that the server's configuration leaves out on purpose. */
+  readonly omits?: readonly BackupContent[]
   /** The kinds of additional data that the server's last successful backup contains. */
   readonly saved?: readonly BackupContent[]
   /** The kinds of additional data that exist in the cluster, and that a backup should therefore contain. */
@@ -104,7 +106,8 @@ export interface BackupSchedule {
   /** The most recent verification of each target, but only for targets in which it found damage. */
   readonly damage: readonly (BackupVerification & { readonly peer: PeerIdString })[]
   /**
-   * For each affected server, the kinds of data that exist in the cluster but are missing from that server's backups.
+   * For each affected server, the kinds of data that exist in the cluster but are missing from that server's backups,
+   * unless its configuration asks for that.
    */
   readonly leftOut: readonly { readonly peer: PeerIdString; readonly kinds: readonly BackupContent[] }[]
 }
@@ -132,7 +135,9 @@ const isRecord = (record: Partial<BackupRecord> | null): record is BackupRecord 
   [record.version, record.intervalMs, record.sinceMs, record.goodAtMs ?? 0].every(Number.isFinite) &&
   (record.failure === undefined || isFailure(record.failure)) &&
   (record.verified === undefined || isVerification(record.verified)) &&
-  [record.includes, record.saved, record.needed].every((kinds) => kinds === undefined || Array.isArray(kinds))
+  [record.includes, record.omits, record.saved, record.needed].every(
+    (kinds) => kinds === undefined || Array.isArray(kinds)
+  )
 
 function recordsOf(value: string): readonly BackupRecord[] {
   return orUndefined(() => (JSON.parse(value) as Partial<BackupRecord>[]).filter(isRecord)) ?? []
@@ -205,19 +210,29 @@ const contentNames: Readonly<Record<BackupContent, string>> = {
  */
 function leftOutOf(servers: readonly BackupRecord[], maker: PeerIdString | undefined): BackupSchedule['leftOut'] {
   const known = servers.find(({ peer }) => peer === maker)?.needed ?? []
-  return servers.flatMap(({ peer, includes, saved, needed = [] }) => {
+  return servers.flatMap(({ peer, includes, omits = [], saved, needed = [] }) => {
     const isSaved = (kind: BackupContent): boolean =>
       includes?.includes(kind) !== false && (peer !== maker || saved?.includes(kind) !== false)
     const kinds = (Object.keys(contentNames) as BackupContent[]).filter(
-      (kind) => [...needed, ...known].includes(kind) && !isSaved(kind)
+      (kind) => [...needed, ...known].includes(kind) && !isSaved(kind) && !omits.includes(kind)
     )
     return kinds.length === 0 ? [] : [{ peer, kinds }]
   })
 }
 
-/** Whether the `backup` alert should be raised: a backup is overdue, a run has failed, or a target is damaged. */
-export const backupsFail = ({ isOverdue, failures, damage }: BackupSchedule): boolean =>
-  isOverdue || failures.length + damage.length > 0
+/** Whether a server's backups cannot have the keys of the cluster's names, and its configuration does not ask for that. */
+export const backupsLackKeys = ({ servers, leftOut }: BackupSchedule): boolean =>
+  servers.some(
+    ({ peer, includes }) =>
+      includes?.includes('names') === false && leftOut.some((one) => one.peer === peer && one.kinds.includes('names'))
+  )
+
+/**
+ * Whether the `backup` alert should be raised: a backup is overdue, a run has failed, a target is damaged, or the
+ * backups lack keys.
+ */
+export const backupsFail = (schedule: BackupSchedule): boolean =>
+  schedule.isOverdue || schedule.failures.length + schedule.damage.length > 0 || backupsLackKeys(schedule)
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 

@@ -64,7 +64,7 @@ export {
   type IpfsProxySection,
   type RestApiSection
 } from './sections/api.ts'
-export { type BackupSection, includedBy } from './sections/backup.ts'
+export { type BackupSection, contentsOf } from './sections/backup.ts'
 export { type ClusterSection, DEFAULT_DATACENTER, MAX_PEERNAME_BYTES } from './sections/cluster.ts'
 export type { MetricsSection } from './sections/components.ts'
 export { raftTiming } from './sections/consensus.ts'

@@ -226,8 +226,9 @@ describe('doctor', () => {
     assert.match(judge({ includes: [], saved: [], needed: [] }), /^ok/)
     assert.match(
       judge({ ...whole, includes: ['services'] }),
-      /^warning.*beta leave out the names.* tokens.*"with_names"/
+      /^problem.*beta leave out the names.* tokens.*"with_names"/
     )
+    assert.match(judge({ ...whole, includes: ['services'], omits: ['names', 'tokens'] }), /^ok/)
     assert.match(judge({ ...whole, saved: ['names', 'tokens'] }), /^warning.*leave out the registered services/)
     assert.match(judge(whole, { includes: ['names', 'tokens'] }), /^warning.*alpha leave out the registered services/)
 

@@ -83,7 +83,7 @@ export async function runAwkwardBench(
         await client.files.cp('/original', '/d', { overwrite: 'any' })
         return await send(request)
       })
-    await step('backup', () => ctl('backup', 'create', join(daemon.folder, 'backups')))
+    await step('backup', () => ctl('backup', 'create', '--omit=names', join(daemon.folder, 'backups')))
     await step('search', () => ctl('pin', 'search', '--contains', dag.chunk))
     await step('variants', () => daemon.client.denials.variants(dag.top, { hashTimeoutMs: 3000 }))
     await step('erase', () => ctl('erase', '--yes', dag.chunk))

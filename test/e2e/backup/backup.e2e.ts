@@ -140,6 +140,7 @@ describe('backups', { skip: withoutS3 }, () => {
     const open = () =>
       openTarget(s3.target(`é +${randomBytes(4).toString('hex')}`), {
         create: true,
+        unencrypted: true,
         env: { ...s3.env, AWS_REGION: '' }
       })
     targetSuite(open)
@@ -206,7 +207,7 @@ describe('backups', { skip: withoutS3 }, () => {
   })
 
   it('are pruned in a bucket that is over its quota', async (t) => {
-    await using target = await openTarget(s3.target('full'), { create: true, env: s3.env })
+    await using target = await openTarget(s3.target('full'), { create: true, unencrypted: true, env: s3.env })
     await fillForPrune(target, { isShared: false })
     await s3.garage('bucket', 'set-quotas', '--max-size', '1MB', s3.bucket)
     t.after(() => s3.garage('bucket', 'set-quotas', '--max-size', 'none', s3.bucket))
@@ -214,6 +215,7 @@ describe('backups', { skip: withoutS3 }, () => {
   })
 
   it('go to a bucket with a password, and refuse another', async () => {
+    assert.match(await backup(1, ['create', s3.target('new')]), /needs a key.*--password-file.*--unencrypted/)
     assert.match(await backup(0, ['create', s3.target('encrypted')], password), /3 pins, 30 MB/)
     assert.match(
       await backup(1, ['create', s3.target('encrypted')], { QUORATE_BACKUP_PASSWORD: 'other' }),

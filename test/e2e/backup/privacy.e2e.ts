@@ -140,7 +140,7 @@ describe('private content', () => {
     await ctl(source, 'files', 'public', 'on', '--owner', 'ann')
     cids.handedOut = await write(ann, '/handed-out')
     const target = join(folder, 'backup')
-    await ctl(source, 'backup', 'create', target)
+    await ctl(source, 'backup', 'create', '--omit=names', target)
     assert.match(await readFile(join(target, 'quorate-backup.json'), 'utf8'), /"version":2/)
 
     const peer = await start('restored')

@@ -144,7 +144,7 @@ describe('backups on a schedule', () => {
     )
   })
 
-  it('make doctor warn of the names and tokens that they leave out', async () => {
+  it('make doctor report the names and tokens that they leave out', async () => {
     await plain.client.names.create('www')
     await plain.client.tokenCreate({ role: 'read' })
     await until('the servers know it', async () =>
@@ -152,11 +152,11 @@ describe('backups on a schedule', () => {
     )
     assert.match(
       (await plain.ctl('doctor')).stdout,
-      /^warning backups .*peer2 leave out the names with their keys and the access tokens/m
+      /^problem backups .*peer2 leave out the names with their keys and the access tokens/m
     )
   })
 
-  it('make the web page warn too', { skip: chromium === undefined && 'Chromium is not installed' }, async () => {
+  it('make the web page report that too', { skip: chromium === undefined && 'Chromium is not installed' }, async () => {
     await using browser = await openBrowser(chromium!)
     const page = await openPage(browser, `${plain.api}/ui/`, { width: 1440 }, [])
     const region = page.getByRole('region', { name: 'Backups' })
@@ -165,6 +165,7 @@ describe('backups on a schedule', () => {
   })
 
   it('report a shortened file, although the same run saves it again', async () => {
+    await plain.client.names.remove('www')
     const blocks = join(folderOf(first), 'blocks')
     const logged = first.log.length
     for (const name of await readdir(blocks)) await truncate(join(blocks, name))

@@ -122,19 +122,23 @@ it('manages names, and restores them from an encrypted backup', options, async (
 
   await t.test('in backups', async () => {
     await refuses('quorate-ctl backup create --include names plain', /is not encrypted/)
-    assert.match((await host.attempt('quorate-ctl backup create plain')).stderr, /leaves out 2 names/)
+    await refuses('quorate-ctl backup create unmounted/plain', /unmounted does not exist/)
+    const plain = await host.attempt('quorate-ctl backup create plain')
+    assert.deepEqual([plain.code, /leaves out the keys of 2 names/.test(plain.stderr)], [4, true], plain.stderr)
+    await host.run('quorate-ctl backup create --omit names plain')
+    await host.run('quorate-ctl token create --role read --name reader')
     await writeFile(host.file('identity'), await generateIdentity())
-    await host.run('quorate-ctl backup create --include names --identity-file identity safe')
+    await host.run('quorate-ctl backup create --identity-file identity safe')
     await host.run(`quorate-ctl name publish blog /ipfs/${cid}/later`)
     const [before] = await listed()
     await daemon.stop('SIGKILL')
     await host.run('quorate-service --config second init')
     await host.start('quorate-service --config second daemon').ready()
     const shop = await host.json<Listed>(`${api}/names/shop`, ['-X', 'POST'])
-    assert.match(
-      await output('quorate-ctl backup restore --include names --identity-file identity safe 2>&1'),
-      /name "shop" is left out/
-    )
+    const { code, stdout } = await host.attempt('quorate-ctl backup restore --identity-file identity safe')
+    assert.match(stdout, /name "shop" is left out.*omitted: the keys of 1 name.*omitted: \d+ access token/s)
+    assert.equal(code, 4)
+    await host.run('quorate-ctl backup restore --omit names,tokens --identity-file identity safe')
     const [blog, other] = await listed()
     assert.deepEqual([blog?.name, blog?.published?.value, other?.name], [before?.name, `/ipfs/${cid}`, shop.name])
     assert.ok(BigInt(blog!.published!.sequence) > BigInt(before!.published!.sequence))

@@ -264,13 +264,13 @@ describe('a stranger', { skip: skipWithoutStranger }, () => {
 
   it('gets only what was public from a cluster that has restored a backup', async () => {
     await noteAllPrivatePins()
-    await ctl(one, 'backup create backup')
+    await ctl(one, 'backup create --omit names backup')
     const restored = await stranger.peerHost('restored')
     await restored.run('quorate-service init')
     await start(restored, 'all')
     await useToken(restored)
     await cluster.connect(restored)
-    await ctl(restored, `backup restore ${one.file('backup')}`)
+    await ctl(restored, `backup restore --include shares ${one.file('backup')}`)
     await untilSettled(restored)
     assert.equal(await call(restored, 'GET', `${REST}/dav/letter`), await call(one, 'GET', `${REST}/dav/letter`))
     await stranger.untilHeard('ADD_PROVIDER', restored, site.blocks)

@@ -25,7 +25,8 @@ const as = (peer: Daemon, owner: keyof typeof tokens): QuorateClient =>
 const offline = (peer: Daemon, ...args: string[]) => run(peer.programs.service, ['--config', peer.folder, ...args])
 
 async function backup(peer: Daemon, command: string, target: string, ...args: string[]) {
-  const key = target === 'plain' ? [] : ['--identity-file', join(folder, 'key')]
+  const key =
+    target === 'plain' ? (command === 'create' ? ['--omit=names'] : []) : ['--identity-file', join(folder, 'key')]
   const { stdout } = await succeed(peer, '--enc', 'json', 'backup', command, join(folder, target), ...key, ...args)
   return JSON.parse(stdout)
 }

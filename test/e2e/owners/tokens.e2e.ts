@@ -93,7 +93,7 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   assert.equal(await (await fetch(server.api + path)).text(), 'of ann')
 })
 
-it('turns no ended link on with an import or a restore, unless the restore has --with-shares', async () => {
+it('turns no ended link on with an import or a restore, unless the restore has --include shares', async () => {
   const [operators, ann] = [client.client, createClient({ baseUrl: client.api, owner: 'ann' })]
   await operators.files.write('/b', 'of the operators', { create: true })
   const share = async (creator: typeof ann, path: string) =>
@@ -109,10 +109,13 @@ it('turns no ended link on with an import or a restore, unless the restore has -
   assert.match((await succeed(client, 'pin', 'import', list)).stderr, /links stay off.*: 1$/m)
   assert.deepEqual(await statuses(), [410, 200, 410, 200])
   await deleteShare(operators, ids[0])
-  assert.match((await succeed(client, 'backup', 'restore', target)).stdout, /2 pins: .* stays off.*--with-shares/)
+  const { code, stdout, stderr } = await client.ctl('backup', 'restore', target)
+  assert.equal(code, 4, stdout + stderr)
+  assert.match(stdout + stderr, /omitted: the links of 2 shares.*--include shares.*--omit shares/s)
+  await succeed(client, 'backup', 'restore', '--omit=shares', target)
   assert.deepEqual(await statuses(), [410, 200, 410, 200])
   for (const { pin } of [await operators.allocation(ids[0]), await ann.allocation(ids[2])]) assert.ok(pin.private)
-  await succeed(client, 'backup', 'restore', '--with-shares', target, ...ids)
+  await succeed(client, 'backup', 'restore', '--include=shares', target, ...ids)
   assert.deepEqual(await statuses(), [200, 200, 200, 200])
   for (const [at, id] of ids.entries()) await deleteShare(at < 2 ? operators : ann, id)
 })

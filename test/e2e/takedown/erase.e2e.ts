@@ -272,7 +272,7 @@ it('restores the other pins of a backup, and follows no name to erased content',
   const [cid = '', root = ''] = await add(one.client, { 'folder/bad': bad.bytes })
   const [kept = ''] = await add(one.client, { good: good.bytes })
   await one.client.pin(cid)
-  await succeed(one, 'backup', 'create', folder)
+  await succeed(one, 'backup', 'create', '--omit=names', folder)
   const { id } = await one.client.names.create('feed')
   await one.client.names.publish('feed', cid)
   await erase(one, cid)
@@ -296,7 +296,7 @@ it('restores no shard of a folder with an erased file', async () => {
     replicationFactorMax: 1
   })
   const [cid = ''] = await add(one.client, { bad: files['sharded/bad'] }, { noPin: true })
-  await succeed(one, 'backup', 'create', folder)
+  await succeed(one, 'backup', 'create', '--omit=names', folder)
   assert.deepEqual((await erase(two, cid)).outstanding, [])
   const { code, stdout, stderr } = await two.ctl('backup', 'restore', folder)
   assert.equal(code, 4, stdout + stderr)
@@ -319,7 +319,7 @@ it('removes a file from trees and their removed files, with its snapshots, and k
   const snapshot = await one.client.files.flush()
   await one.client.pin(snapshot)
   await untilStatus(all, snapshot, 'pinned')
-  await succeed(one, 'backup', 'create', folder)
+  await succeed(one, 'backup', 'create', '--omit=names', folder)
 
   const { stdout: plan } = await one.ctl('erase', cid)
   const { stdout } = await succeed(client, 'erase', cid, '--yes')

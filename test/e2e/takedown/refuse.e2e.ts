@@ -302,10 +302,10 @@ describe('denied content', () => {
       return frames.flat().filter(({ bytes }) => bytes !== undefined).length
     }
     const { daemon } = peers.holder
-    const partial = await daemon.ctl('--token', token, 'backup', 'create', `${daemon.folder}/saved`)
+    const partial = await daemon.ctl('--token', token, 'backup', 'create', '--omit=names', `${daemon.folder}/saved`)
     assert.match(partial.stdout + partial.stderr, /it is denied and the backup lacks the role admin/)
     assert.notEqual(partial.code, 0)
-    assert.equal((await daemon.ctl('backup', 'create', `${daemon.folder}/saved`)).code, 0)
+    assert.equal((await daemon.ctl('backup', 'create', '--omit=names', `${daemon.folder}/saved`)).code, 0)
     assert.deepEqual([await given(client), await given(createClient({ baseUrl: api, token }))], [2, 1])
   })
 

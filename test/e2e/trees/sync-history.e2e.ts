@@ -215,7 +215,7 @@ it('lets only an admin set the period of a tree, keeps it in backups, and report
 
     await ctl('backup', 'create', join(tmpdir(), 'backup'))
     const other = mirrorAt((await bootstrapCluster(1))[0]!)
-    await other.ctl('backup', 'restore', join(tmpdir(), 'backup'))
+    await other.ctl('backup', 'restore', '--omit=shares', join(tmpdir(), 'backup'))
     assert.match(await other.ctl('--owner', 'ann', 'files', 'status'), /History: +7d/)
   })
 })

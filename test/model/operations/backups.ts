@@ -67,7 +67,7 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   if (args.damage) await damageTarget(world, args.damage)
   if (args.names && !existsSync(targetOf(world))) await writeFile(identityOf(world), IDENTITY)
   const hasNames = args.names !== undefined && existsSync(identityOf(world))
-  const words = hasNames ? ['--include', 'names'] : []
+  const words = hasNames ? ['--include', 'names'] : ['--omit=names']
   const { code, results, said } = await runBackup<Created>(world, args.at, 'create', ...words)
   const [made] = results
   demand(made !== undefined && code === (made.complete ? 0 : INCOMPLETE), 'backup-code', said)

@@ -101,7 +101,7 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
   const withNames = args.names && world.names.size === 0 && candidates.every((it) => it === undefined || it.names)
   const fresh = world.entries.filter(({ mayBePinned }) => !mayBePinned)
   const isFollowing = world.entries.some(({ claims }) => claims.has('follow'))
-  const words = [...(chosen ? ['--backup', chosen.id] : []), ...(withNames ? ['--include', 'names'] : [])]
+  const words = [...(chosen ? ['--backup', chosen.id] : []), ...(withNames ? ['--include', 'names'] : []), '--omit=all']
   for (const backup of candidates) if (backup !== undefined) exposeSaved(backup)
   const startMs = Date.now()
   const { code, results, said } = await runBackup<Restored>(world, args.at, 'restore', ...words)

@@ -5,6 +5,7 @@
 
 import { retry } from '@quorate/base'
 import { ApiError, type Denial, errorCodes, type QuorateClient, TransportError } from '@quorate/client'
+import { isRefusal } from '../errors.ts'
 
 /** How long a failed call is retried. This is longer than a leader election or the restart of a peer takes. */
 const RETRY_TIMEOUT_MS = 30_000
@@ -14,8 +15,7 @@ export async function readDenials(client: QuorateClient, signal: AbortSignal): P
   try {
     return await Array.fromAsync(client.denials.list({ signal, eachCid: true }))
   } catch (error) {
-    if (error instanceof ApiError && ['role-missing', 'forbidden', 'unauthorized'].includes(error.code))
-      return undefined
+    if (isRefusal(error)) return undefined
     throw error
   }
 }

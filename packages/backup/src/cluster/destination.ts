@@ -11,6 +11,8 @@ import {
   TransportError
 } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
+import { isRefusal } from '../errors.ts'
+import { countLacking, itemsOf } from '../format/extras.ts'
 import type { Block, RestoreDestination } from '../ports.ts'
 import { ClusterCalls, readDenials } from './calls.ts'
 
@@ -44,12 +46,14 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
       }
       return answers
     },
-    async restore(lines, blocks, signal, { allowIncomplete = false, withShares = false, onNote, onUnused } = {}) {
+    async restore(lines, blocks, signal, given = {}) {
+      const { allowIncomplete = false, withShares = false, onNote, onLinkOff, onUnused } = given
       const options = { signal, allowIncomplete, withShares, onUnused }
       const pins = await calls.once(() => client.backup.restore(lines, framesOf(blocks), options))
-      return pins.map(({ outcome, note }) => {
+      return pins.map(({ outcome, note, isLinkOff }) => {
         if (outcome === 'refused') return { refused: note }
         if (note !== '') onNote?.(note)
+        if (isLinkOff === true) onLinkOff?.()
         return outcome
       })
     },
@@ -98,6 +102,23 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
         calls.repeated(() => client.call(routes.policySet, { body: { ...rules, onlyStricter: true }, signal }), signal),
       createAdminToken: async (signal) =>
         (await calls.repeated(() => client.tokenCreate({ role: 'admin', name: 'restore' }, { signal }), signal)).token
+    },
+    async isEmpty(signal) {
+      const { count, close } = await calls.repeated(() => client.backup.pinset({ signal }), signal)
+      await close()
+      return count === 0
+    },
+    async countLacking(kind, value, signal) {
+      if (itemsOf(kind, value).length === 0) return 0
+      try {
+        return countLacking(kind, value, await calls.repeated(() => client.backup.extra(kind, { signal }), signal))
+      } catch (error) {
+        if (kind !== 'names' || !isRefusal(error)) throw error
+        // A client or another datacenter gets no keys, so only the labels can be compared.
+        const names = await calls.repeated(() => client.names.list({ signal }), signal)
+        const labels = new Set(names.map(({ label }) => label))
+        return itemsOf(kind, value).filter(({ label }) => !labels.has(label)).length
+      }
     },
     restoreExtra: (kind, value, signal) =>
       calls.repeated(() => client.backup.restoreExtra(kind, value, { signal }), signal)

@@ -14,7 +14,7 @@ const keyOf = (cid: Uint8Array): string => Buffer.from(cid).toString('latin1')
 /**
  * Creates the source from which a backup reads the cluster.
  *
- * @param client - an API client with the role `read`, or `admin` if names, services or tokens are backed up. It must
+ * @param client - an API client with the role `read`, or `admin` to get the names, services and tokens. It must
  *   have no timeout, because streamed responses can take a long time
  */
 export function clusterSource(client: QuorateClient): BackupSource {

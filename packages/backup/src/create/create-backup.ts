@@ -4,9 +4,9 @@
  */
 
 import { denialsOfLine, isDenialsLine, policyRulesCodec } from '@quorate/client/api'
-import { BackupError } from '../errors.ts'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
+import type { Omission } from '../format/extras.ts'
 import {
   CAR_PATH,
   indexPathOf,
@@ -34,6 +34,7 @@ import { type PinRoot, pinRoot, readPinFile, rootCids } from '../format/pin-list
 import { isSharding, ShardedPins } from '../format/sharded-pins.ts'
 import type { BackupSource, ExtraKind, PinsetSnapshot, Target } from '../ports.ts'
 import { ContentWalk, UNREADABLE_LINKS } from './content-walk.ts'
+import { checkExtras, type ExtrasOptions, readExtras } from './read-extras.ts'
 import { storePins } from './store-pins.ts'
 
 /** How often a backup reads the pins in order to get a complete version of each tree of files. */
@@ -53,9 +54,7 @@ export interface CreateProgress {
   readonly newBytes: number
 }
 
-export interface CreateOptions extends LockOptions {
-  /** What to back up in addition to pins and content: names, services or tokens. @default none */
-  readonly extras?: readonly ExtraKind[] | undefined
+export interface CreateOptions extends LockOptions, ExtrasOptions {
   /** Called with the current progress, including once for each newly stored block. */
   readonly onProgress?: ((progress: CreateProgress) => void) | undefined
   /** Size at which a CAR file is closed and a new one is started. @default 8 MiB */
@@ -66,6 +65,8 @@ export interface CreateResult {
   readonly backup: BackupInfo
   /** The pins whose content is incomplete. At most 100,000 are listed; `backup.missingCount` has the full number. */
   readonly missing: readonly MissingPin[]
+  /** The keys of names, if the backup lacks them and `omit` did not ask for that. The caller must report this. */
+  readonly omitted: readonly Omission[]
   readonly newBlockCount: number
   readonly newBytes: number
   /** True if the pins are the same as in the previous backup, so they were not read again. */
@@ -73,8 +74,8 @@ export interface CreateResult {
   /** The paths of the damaged files that this backup came across. */
   readonly damaged: readonly string[]
   /**
-   * Warnings for the user: one for each damaged file, one if a clock is wrong, and one if the list of denied content
-   * was saved without its reasons.
+   * Warnings for the user: one for each damaged file, one if a clock is wrong, one if the list of denied content
+   * was saved without its reasons, and one for services or tokens that were not saved.
    */
   readonly warnings: readonly string[]
 }
@@ -95,12 +96,7 @@ export async function createBackup(
   signal: AbortSignal
 ): Promise<CreateResult> {
   const { source, target } = components
-  const hasNames = options.extras?.includes('names') === true
-  if (hasNames && target.isEncrypted !== true)
-    throw new BackupError(
-      `${target.name} is not encrypted, so it cannot hold the keys of names. Choose an empty target, with a password or an identity file`,
-      'bad-request'
-    )
+  checkExtras(target, options)
   await prepareTarget(target, signal)
   await using lock = await lockTarget(target, 'create', options, signal)
   const retired = await listRetired(target, signal)
@@ -108,15 +104,14 @@ export async function createBackup(
   const before = await newestBackup(target, signal)
   const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
-  const extras: Partial<Record<ExtraKind | 'series' | 'owners' | 'policy', unknown>> = {}
-  for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
+  const { namesLeftOut, omitted, ...read } = await readExtras(source, target, options, signal)
+  const extras: Partial<Record<ExtraKind | 'series' | 'owners' | 'policy', unknown>> = read.saved
   const series = (await source.series?.(signal)) ?? []
   if (series.length > 0) extras.series = series
   // Read the owners before the pinset. If an owner's pending pin becomes a real pin between the two reads, it then
   // appears in at least one of them.
   const owners = (await source.owners?.(signal)) ?? []
   if (owners.length > 0) extras.owners = owners
-  const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
 
   const save = async (earlier?: Run) => {
     const timeMs = Date.now()
@@ -152,7 +147,7 @@ export async function createBackup(
     { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored, ...(namesLeftOut > 0 && { namesLeftOut }) },
     signal
   )
-  const warnings: string[] = []
+  const warnings = [...read.warnings]
   for (const { message } of run.damage.values()) warnings.push(`${message}. This backup does not depend on the damage`)
   if (before !== undefined && isAhead(before, timeMs))
     warnings.push(
@@ -161,7 +156,7 @@ export async function createBackup(
   if (series.some((line) => isDenialsLine(line) && denialsOfLine(line)[0]?.reason === ''))
     warnings.push('the list of denied content is saved without its reasons. They need the role admin')
   const { newBlockCount, newBytes } = run.progress
-  return { backup, missing, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }
+  return { backup, missing, omitted, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { BackupError, isDamage } from '../errors.ts'
 import type { ExtraKind, Target } from '../ports.ts'
+import { extraKinds } from './extras.ts'
 import {
   damaged,
   listPaths,
@@ -121,7 +122,7 @@ const withId = (id: string, content: ManifestContent): Manifest => ({
   id,
   ...content,
   isComplete: content.missingCount === 0,
-  extraKinds: (['names', 'services', 'tokens'] as const).filter((kind) => content.extras[kind] !== undefined)
+  extraKinds: extraKinds.filter((kind) => content.extras[kind] !== undefined)
 })
 
 const isText = (value: unknown): value is string => typeof value === 'string'

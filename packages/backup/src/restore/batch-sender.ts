@@ -25,6 +25,8 @@ export class BatchSender implements AsyncDisposable {
   readonly counts = { restored: 0, present: 0 }
   bytes = 0
   readonly failed: FailedPin[] = []
+  /** The number of restored shares whose links stay off. */
+  linksOff = 0
   /** Each note that the cluster has returned, with the number of pins that it applies to. */
   readonly notes = new Map<string, number>()
   readonly #parts: BatchSenderComponents
@@ -127,6 +129,7 @@ export class BatchSender implements AsyncDisposable {
       {
         allowIncomplete,
         withShares: this.#withShares,
+        onLinkOff: () => this.linksOff++,
         onUnused: (bytes) => this.#parts.reader.giveBack(bytes),
         onNote: (note) => this.notes.set(note, (this.notes.get(note) ?? 0) + 1)
       }

@@ -8,10 +8,12 @@
 import { cidToBytes } from '@quorate/client/api'
 import { BackupError, isDamage } from '../errors.ts'
 import { BlockGraph } from '../format/block-graph.ts'
+import { countLacking } from '../format/extras.ts'
 import { type BackupInfo, findBackup, hasShrunk, isAhead, type Manifest } from '../format/manifest.ts'
 import { pinRoot, readPinFile } from '../format/pin-list.ts'
 import { readBackups } from '../list.ts'
-import type { ExtraKind, Target } from '../ports.ts'
+import type { Target } from '../ports.ts'
+import { type ExtrasChoice, isLeftOpen } from './extras-choice.ts'
 
 /**
  * A cluster is considered replaced if its last backup is this much older than the chosen backup. Its backups remain in
@@ -37,7 +39,7 @@ export interface Choice {
  */
 export async function chooseBackup(
   target: Target,
-  request: { readonly backup?: string | undefined; readonly extras?: readonly ExtraKind[] | undefined },
+  request: ExtrasChoice & { readonly backup?: string | undefined },
   signal: AbortSignal
 ): Promise<Choice> {
   if ((request.backup ?? 'latest') !== 'latest')
@@ -64,8 +66,11 @@ export async function chooseBackup(
       continue
     }
     // Even if the newer cluster has all pins of the other cluster, it may lack that cluster's names or tokens.
-    const hasExtras = request.extras?.some((kind) => other.extraKinds.includes(kind)) === true
-    if (hasExtras || !(await covers(target, backup, await findBackup(target, other.id, signal), signal)))
+    const manifest = await findBackup(target, other.id, signal)
+    const hasExtras =
+      other.extraKinds.some((kind) => request.extras?.includes(kind)) ||
+      (isLeftOpen('names', request) && countLacking('names', manifest.extras.names, backup.extras.names) > 0)
+    if (hasExtras || !(await covers(target, backup, manifest, signal)))
       throw new BackupError(
         `${target.name} has backups of ${candidates.length} clusters, and the newest may lack what another has. Nothing was restored. To choose, ${options(candidates)}`,
         'bad-request'

@@ -6,6 +6,7 @@ import type { Manifest } from '../format/manifest.ts'
 import { Batcher } from './batch.ts'
 import { BatchSender, type BatchSenderComponents } from './batch-sender.ts'
 import type { ErasedIn } from './denials.ts'
+import type { ExtrasChoice } from './extras-choice.ts'
 import { hasExpired, type ListedPin, withoutExpiry } from './listed-pin.ts'
 import type { PinPlan, ShardedPin } from './pin-plan.ts'
 import type { RestoredPrivacy } from './privacy.ts'
@@ -15,15 +16,13 @@ import { missingAtBackup } from './stored-content.ts'
 /** Number of pins in each request that asks the cluster which pins it already has. */
 const GROUP_PINS = 1000
 
-export interface PinRestoreOptions {
+export interface PinRestoreOptions extends ExtrasChoice {
   /**
    * What to do with pins that have expired. `keep` restores them without an expiry time, and `skip` leaves them out.
    *
    * @default 'skip'
    */
   readonly expired?: 'skip' | 'keep' | undefined
-  /** Whether to turn on the links of shares, even of those that have been ended since the backup. @default false */
-  readonly withShares?: boolean | undefined
   /** Called with the current progress, including once for each block that is sent. */
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
   /** Maximum size of the content in one request, not counting the content of its first pin. @default 256 MiB */
@@ -63,7 +62,7 @@ export class PinRestore implements AsyncDisposable {
     this.#wasMissing = missingAtBackup(backup)
     this.sender = new BatchSender(
       { ...components, onProgress: () => this.#progress() },
-      options.withShares === true,
+      options.extras?.includes('shares') === true,
       signal
     )
   }

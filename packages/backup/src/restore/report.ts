@@ -1,6 +1,11 @@
 /** The types with which a restore reports its progress and its result. */
 
+import type { Omission } from '../format/extras.ts'
 import type { PinRoot } from '../format/pin-list.ts'
+import type { ExtraKind } from '../ports.ts'
+
+/** What a restore can bring back besides pins and content. `shares` stands for the links of shares. */
+export type RestoredKind = ExtraKind | 'shares'
 
 export type PinNote = Pick<PinRoot, 'cid' | 'name'>
 
@@ -49,6 +54,8 @@ export interface RestoreReport {
   readonly failed: readonly FailedPin[]
   /** What was left out of trees. If a tree has too many such paths, a note says that its list is incomplete. */
   readonly leftOut: readonly LeftOutEntry[]
+  /** What the backup has and the cluster still lacks, unless `omit` asked for that. The caller must report this. */
+  readonly omitted: readonly Omission<RestoredKind>[]
   /** The damaged files that the restore found. Files that it did not need to read were not checked. */
   readonly damage: readonly Damage[]
   /** Notes to show to the user. */

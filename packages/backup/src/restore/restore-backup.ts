@@ -5,15 +5,16 @@
 
 import { isDenialsLine } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
+import { checkChoice } from '../format/extras.ts'
 import { checkFormat, MARKER_PATH } from '../format/layout.ts'
 import { type LockOptions, lockTarget } from '../format/lock.ts'
-import type { Manifest } from '../format/manifest.ts'
-import type { ExtraKind, RestoreDestination, Target } from '../ports.ts'
+import type { RestoreDestination, Target } from '../ports.ts'
 import { BlockReader } from './block-reader.ts'
 import { chooseBackup } from './choose-backup.ts'
 import { DamageLog } from './damage-log.ts'
 import { erasedFinder, newestDenials, restoreDenials, seriesLines } from './denials.ts'
-import { sourceOf } from './extras.ts'
+import { ExtrasRestore } from './extras.ts'
+import { isLeftOpen } from './extras-choice.ts'
 import { ownersToRestore, restoreOwners } from './owners.ts'
 import { PinPlan } from './pin-plan.ts'
 import { PinRestore, type PinRestoreOptions } from './pin-restore.ts'
@@ -31,10 +32,6 @@ export interface RestoreComponents {
 export interface RestoreOptions extends LockOptions, PolicyOptions, PinRestoreOptions {
   /** The ID of the backup, or a prefix of the ID. @default the newest backup that has pins */
   readonly backup?: string | undefined
-  /** The pins to restore, given as CIDs or as names with the wildcards `*` and `?`. @default all pins */
-  readonly select?: readonly string[] | undefined
-  /** What to restore in addition to pins and content: names, services or tokens. @default none */
-  readonly extras?: readonly ExtraKind[] | undefined
   /** Whether the pins of a backup that does not say which are public become public. @default false */
   readonly isPublic?: boolean | undefined
   /** Limit on the total length, in characters, of the pin lines kept in memory at a time. @default 8,000,000 */
@@ -53,12 +50,12 @@ export async function restoreBackup(
   options: RestoreOptions,
   signal: AbortSignal
 ): Promise<RestoreReport> {
+  checkChoice(options.extras ?? [], options.omit ?? [])
   const damage = new DamageLog()
   await damage.attempt(MARKER_PATH, checkFormat(target, signal))
   await using _lock = await lockTarget(target, 'read', options, signal)
   const { backup, notes: ofChoice } = await chooseBackup(target, options, signal)
-  const extras = new Map<ExtraKind, Manifest>()
-  for (const kind of options.extras ?? []) extras.set(kind, await sourceOf(kind, backup, target, signal))
+  const extras = await ExtrasRestore.plan({ target, destination }, backup, options, signal)
 
   const denials = await newestDenials(backup, target, signal)
   const content = await StoredContent.load(target, damage, signal)
@@ -82,8 +79,11 @@ export async function restoreBackup(
   notes.push(...policy.notes)
   const { erased, notes: ofDenials } = await restoreDenials(destination, denials.lines, signal)
   notes.push(...denials.notes, ...ofDenials)
-  const owners = ownersToRestore(backup, plan.owners, isPartial, extras.has('names'))
+  const owners = ownersToRestore(backup, plan.owners, isPartial, options.extras?.includes('names') === true)
   notes.push(...(await restoreOwners(destination, owners.first, signal)))
+  // The names and services come before the pins, because the cluster is no longer empty when an interrupted restore is
+  // repeated.
+  for (const kind of ['names', 'services'] as const) notes.push(...(await extras.run(kind, signal)))
   await using restore = new PinRestore(
     { destination, content, reader, privacy },
     backup,
@@ -96,43 +96,16 @@ export async function restoreBackup(
   notes.push(...ofChoice, ...privacy.notes(), ...restore.notes)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
   notes.push(...(await restoreOwners(destination, owners.last.map(privacy.ofRow), signal)))
-  if (!extras.has('names') && !isPartial) notes.push(...namesNotRestored(backup))
-  for await (const note of restoreExtras(destination, backup, extras, isPartial, signal)) notes.push(note)
-  notes.push(...(await policy.finish()))
-  const { expired, leftOut } = restore
-  return { backup: backup.id, ...counts, bytes, expired, failed, leftOut, damage: damage.list(), notes }
-}
-
-function* namesNotRestored({ extras, namesLeftOut }: Manifest): Generator<string> {
-  if (extras.names !== undefined) yield 'the names of the backup are not restored without --include names'
-  if (namesLeftOut !== undefined) yield `the cluster had names (${namesLeftOut}), but the backup was made without them`
-}
-
-/**
- * Restores the names, versions, follows, services and tokens, and yields notes for the report.
- *
- * @param sources - for each requested kind of data, the backup to take it from
- */
-async function* restoreExtras(
-  destination: RestoreDestination,
-  backup: Manifest,
-  sources: ReadonlyMap<ExtraKind, Manifest>,
-  isPartial: boolean,
-  signal: AbortSignal
-): AsyncGenerator<string> {
-  async function* restore(kind: ExtraKind): AsyncGenerator<string> {
-    const source = sources.get(kind)
-    if (source === undefined) return
-    if (source.id !== backup.id) yield `the ${kind} are those of the newer backup ${source.id}`
-    yield* await destination.restoreExtra(kind, source.extras[kind], signal)
-  }
-  // Restore the names first, because the versions refer to them. Restore the tokens last, because the cluster may start
-  // to require credentials once it has a token.
-  yield* restore('names')
+  if (backup.namesLeftOut !== undefined && isLeftOpen('names', options))
+    notes.push(`the cluster had names (${backup.namesLeftOut}), but the backup was made without them`)
   const series = seriesLines(backup).filter((line) => !isDenialsLine(line))
-  yield* (await destination.restoreSeries?.(series, isPartial, signal)) ?? []
-  yield* restore('services')
-  yield* restore('tokens')
+  for (const note of (await destination.restoreSeries?.(series, isPartial, signal)) ?? []) notes.push(note)
+  // The tokens come last, because the cluster may start to require credentials once it has a token.
+  for (const note of await extras.run('tokens', signal)) notes.push(note)
+  extras.noteLinksOff(restore.sender.linksOff)
+  notes.push(...(await policy.finish()))
+  const [{ expired, leftOut }, { omitted }] = [restore, extras]
+  return { backup: backup.id, ...counts, bytes, expired, failed, leftOut, omitted, damage: damage.list(), notes }
 }
 
 const pins = (count: number): string => `${count.toLocaleString('en')} ${count === 1 ? 'pin' : 'pins'}`

@@ -66,14 +66,11 @@ export class FolderTarget implements Target {
   /**
    * Opens the folder `root` as a target.
    *
-   * @param create - whether to create the folder if it does not exist
+   * @param create - whether to create the folder if it does not exist. Its parent must exist
    */
   static async open(root: string, create: boolean): Promise<FolderTarget> {
     try {
-      const first = create ? await mkdir(root, { recursive: true, mode: 0o700 }) : undefined
-      for (let made = root; first !== undefined && made.length >= first.length; made = dirname(made)) {
-        await syncFolder(dirname(made))
-      }
+      if (create) await makeRoot(root)
       const stats = await stat(root).catch(unlessMissing)
       if (stats === undefined) {
         throw new TargetError(
@@ -201,6 +198,19 @@ export class FolderTarget implements Target {
         throw error
       })
     )
+  }
+}
+
+/** A missing parent may be on a disk that is not mounted, so it is never created. */
+async function makeRoot(root: string): Promise<void> {
+  try {
+    await mkdir(root, { mode: 0o700 })
+    await syncFolder(dirname(root))
+  } catch (error) {
+    if (codeOf(error) === 'EEXIST') return
+    if (codeOf(error) !== 'ENOENT') throw error
+    const message = `cannot create the target ${root}: the folder ${dirname(root)} does not exist. Check the path, and that its disk is mounted`
+    throw new TargetError('missing', message, { cause: error })
   }
 }
 

@@ -22,12 +22,14 @@ import { unlock } from './unlock.ts'
 export async function openTarget(text: string, options: TargetOptions = {}): Promise<Target> {
   const location = parseLocation(text)
   const key = await readKey(options)
+  if (key !== undefined && options.unencrypted === true)
+    throw new TargetError('key', `an unencrypted target was asked for, but ${key.source} gives a key`)
   const target =
     location.type === 'folder'
       ? await FolderTarget.open(location.name, options.create === true)
       : await openBucket(location, options)
   try {
-    return await unlock(target, key, options)
+    return await unlock(target, key, { ...options, needsKey: location.type === 's3' && options.unencrypted !== true })
   } catch (error) {
     await target[Symbol.asyncDispose]()
     throw error

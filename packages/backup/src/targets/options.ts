@@ -5,6 +5,8 @@ import type { AbortOptions } from '@quorate/base'
 export interface TargetOptions extends AbortOptions {
   /** Whether an empty target may be initialised. Set only when creating a backup. */
   readonly create?: boolean
+  /** Whether a new target in a bucket may be initialised without a key. It excludes a key. @default false */
+  readonly unencrypted?: boolean
   /**
    * Environment variables that supply settings missing from these options: the `AWS_*` variables,
    * `QUORATE_BACKUP_PASSWORD`, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. If `env` is given and there are no access

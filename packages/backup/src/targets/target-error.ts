@@ -33,3 +33,6 @@ export class TargetError extends Error {
  * provide a key.
  */
 export class KeyMissingError extends TargetError {}
+
+/** Thrown if a new target in a bucket has neither a key nor the option `unencrypted`. Each program adds its advice. */
+export class KeyNeededError extends TargetError {}

@@ -5,18 +5,23 @@ import type { Key } from './key.ts'
 import { ENCRYPTED_SUFFIX, KEYS, readKeyFiles, writeKeyFile } from './key-files.ts'
 import type { Opened } from './key-wrapping.ts'
 import type { TargetOptions } from './options.ts'
-import { KeyMissingError, TargetError } from './target-error.ts'
+import { KeyMissingError, KeyNeededError, TargetError } from './target-error.ts'
+
+interface UnlockOptions extends TargetOptions {
+  /** Whether an empty target may be initialised only with a key. */
+  readonly needsKey: boolean
+}
 
 /**
  * Checks the key, and wraps an encrypted target so that its files are encrypted and decrypted transparently.
  *
  * @returns the wrapped target, or `target` itself if it is not encrypted
  */
-export async function unlock(target: Target, key: Key | undefined, options: TargetOptions): Promise<Target> {
+export async function unlock(target: Target, key: Key | undefined, options: UnlockOptions): Promise<Target> {
   const { name } = target
   const { create = false, signal = new AbortController().signal } = options
   const files = await readKeyFiles(target, signal)
-  if (files.length === 0) return await withoutKeyFiles(target, key, create, signal)
+  if (files.length === 0) return await withoutKeyFiles(target, key, options, signal)
   if (key === undefined)
     throw new KeyMissingError('key', `${name} is encrypted, and no password or identity file was given`)
   const intact = files.flatMap(({ bytes }) => bytes ?? [])
@@ -62,7 +67,7 @@ const aboutVersions = async (target: Target, signal: AbortSignal): Promise<strin
 async function withoutKeyFiles(
   target: Target,
   key: Key | undefined,
-  create: boolean,
+  { create = false, needsKey }: UnlockOptions,
   signal: AbortSignal
 ): Promise<Target> {
   const { name } = target
@@ -84,6 +89,8 @@ async function withoutKeyFiles(
       'missing',
       `${name} is empty. Check the name, and that its disk is mounted if it is a folder${await aboutVersions(target, signal)}`
     )
+  if (key === undefined && needsKey)
+    throw new KeyNeededError('key', `${name} is a new target in a bucket, so it needs a key for its encryption`)
   if (key === undefined) return target
   const made = await (await import('./key-wrapping.ts')).newKeyFile(key)
   await writeKeyFile(target, made.bytes, 1, signal)

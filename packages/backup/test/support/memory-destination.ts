@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { blockKey, linksOf, matchesCid } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
+import { countLacking } from '../../src/format/extras.ts'
 import type { ExtraKind, PinOutcome, RestoreDestination } from '../../src/ports.ts'
 
 export class MemoryDestination implements RestoreDestination {
@@ -40,6 +41,14 @@ export class MemoryDestination implements RestoreDestination {
       this.pins.set(cid, line)
       return 'restored'
     })
+  }
+
+  async isEmpty(): Promise<boolean> {
+    return this.pins.size === 0
+  }
+
+  async countLacking(kind: ExtraKind, value: unknown): Promise<number> {
+    return countLacking(kind, value, this.extras.get(kind))
   }
 
   async restoreExtra(kind: ExtraKind, value: unknown): Promise<string[]> {

@@ -27,7 +27,7 @@ async function setUp(t: TestContext) {
     AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: await file('pod', 'hidden-pod')
   }
   const open = async (env: Record<string, string> = {}, options: TargetOptions = {}) => {
-    const all = { create: true, retryForMs: 0, env: { ...aws.env, ...env }, ...options }
+    const all = { create: true, unencrypted: true, retryForMs: 0, env: { ...aws.env, ...env }, ...options }
     const target = await openTarget('s3://bucket/prefix', all).catch((error: unknown) => {
       assert.doesNotMatch(inspect(error), /hidden/)
       throw error

@@ -9,7 +9,7 @@ describe('a folder as a target', () => {
   targetSuite(async (t) => openTarget(await temporaryFolder(t), { create: true }))
 
   it('is private, and loses only old temporary files', async (t) => {
-    const root = join(await temporaryFolder(t), 'new/target')
+    const root = join(await temporaryFolder(t), 'target')
     const target = await openTarget(root, { create: true })
     const [old, young] = ['a'.repeat(24), 'b'.repeat(24)]
     for (const name of ['.tmp', 'lost+found']) await mkdir(join(root, name))
@@ -28,6 +28,7 @@ describe('a folder as a target', () => {
       /typo does not exist. Check the path, and that its disk is mounted/
     )
     await assert.rejects(openTarget(root), /is empty/)
+    await assert.rejects(openTarget(join(root, 'disk/target'), { create: true }), /disk does not exist.*mounted/)
     await writeFile(join(root, 'file'), '')
     for (const create of [true, false])
       await assert.rejects(openTarget(join(root, 'file'), { create }), /it is not a folder/)

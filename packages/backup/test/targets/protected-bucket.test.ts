@@ -15,7 +15,7 @@ import { MemorySource } from '../support/memory-source.ts'
 import { credentials, MockBucket } from '../support/mock-bucket.ts'
 import { pathsOf, signal, temporaryFolder } from './target-suite.ts'
 
-const options = { ...credentials, create: true, retryForMs: 0 }
+const options = { ...credentials, create: true, unencrypted: true, retryForMs: 0 }
 
 function sourceOf(...texts: string[]): MemorySource {
   const source = new MemorySource()
@@ -48,7 +48,7 @@ describe('a bucket with a default retention', () => {
     await writeFile(identityFile, await generateIdentity())
     for (const hasObjectLock of [true, false]) {
       const bucket = Object.assign(new MockBucket(), { hasObjectLock })
-      await using target = await openTarget(await bucket.start(t), { ...options, identityFile })
+      await using target = await openTarget(await bucket.start(t), { ...options, unencrypted: false, identityFile })
       assert.equal(await target.hidesDeleted?.(signal), hasObjectLock)
       bucket.mayReadVersioning = false
       assert.equal(await target.hidesDeleted?.(signal), undefined)
@@ -91,4 +91,16 @@ describe('a bucket with its blocks in cold storage', () => {
       [[backup.id], cars, []]
     )
   })
+})
+
+it('starts a target in a bucket without a key only on request, and continues one that exists', async (t) => {
+  const bucket = new MockBucket()
+  const [text, byDefault] = [await bucket.start(t), { ...options, unencrypted: false }]
+  await assert.rejects(openTarget(text, byDefault), { code: 'key', message: /new target in a bucket/ })
+  await assert.rejects(openTarget(text, { ...options, env: { QUORATE_BACKUP_PASSWORD: 'a' } }), /gives a key/)
+  assert.equal(bucket.versions.size, 0)
+  await using target = await openTarget(text, options)
+  await target.put('a', [Buffer.from('a')], signal)
+  await using again = await openTarget(text, byDefault)
+  assert.equal(String(await again.get('a', signal)), 'a')
 })

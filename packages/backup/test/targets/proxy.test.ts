@@ -17,7 +17,7 @@ import { startProxy } from '../support/test-proxy.ts'
 import { signal, temporaryFolder, textIn } from './target-suite.ts'
 
 const open = (endpoint: string, env: Record<string, string>, more: TargetOptions = {}) =>
-  openTarget(`s3:${endpoint}/bucket`, { ...credentials, create: true, retryForMs: 0, env, ...more })
+  openTarget(`s3:${endpoint}/bucket`, { ...credentials, create: true, unencrypted: true, retryForMs: 0, env, ...more })
 
 /** For `localhost`, and trusted until the test ends. */
 async function certificate(t: TestContext): Promise<{ cert: string; key: string }> {

@@ -54,7 +54,9 @@ const restoredPin = {
   /** `present` means that the cluster already had the pin, and kept its existing options. */
   outcome: s.oneOf(['restored', 'present', 'refused']),
   /** Why the pin was refused, or what it is missing. Empty if there was no problem. */
-  note: s.omitEmpty(s.text)
+  note: s.omitEmpty(s.text),
+  /** Set if the pin is a share whose link was on in the backup, and stays off. */
+  isLinkOff: s.optional(s.named('link_off', s.boolean))
 }
 /** The result of restoring one pin from a backup. */
 export interface RestoredPin extends s.Shape<typeof restoredPin> {}

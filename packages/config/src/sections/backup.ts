@@ -6,11 +6,25 @@
 import { isAbsolute } from 'node:path'
 import type { BackupContent } from '@quorate/client'
 import * as z from 'zod'
-import type { KeyFault, Values } from '../field.ts'
-import { boolean, choice, duration, integer, path, size, text } from '../field-types.ts'
+import type { Field, KeyFault, Values } from '../field.ts'
+import { boolean, choice, duration, field, integer, path, size, text } from '../field-types.ts'
 
 const secret = { secret: true } as const
 const keep = (meaning: string) => integer(0, meaning, { min: 0 })
+/** A boolean that is undefined unless it is set. */
+const included = (meaning: string): Field<boolean | undefined> => {
+  const { fromText, allowed } = boolean(false, meaning)
+  const schema = z
+    .boolean()
+    .nullable()
+    .transform((value) => value ?? undefined)
+  return field(null, meaning, {
+    schema,
+    fromText,
+    allowed,
+    options: { fallbackText: '`true` if the backups are encrypted' }
+  })
+}
 const isTarget = (target: string): boolean => target === '' || isAbsolute(target) || /^s3:\/\/[^/]/.test(target)
 
 export const backupShape = {
@@ -39,12 +53,11 @@ export const backupShape = {
     'The period within which all stored backup data is read back and verified. Each backup run verifies a share of the data. With the defaults, a daily run verifies about one thirtieth, so all data is covered in 30 days. `0s` turns verification off.',
     { zero: true, longestMs: Number.POSITIVE_INFINITY }
   ),
-  withNames: boolean(
-    false,
-    'Whether backups include the cluster’s IPNS names and their private keys. Such backups must be encrypted, so also set `password`, `password_file` or `identity_file`.'
+  withNames: included(
+    'Whether backups include the cluster’s IPNS names and their private keys, which only encrypted backups can. Unless you set `false`, backups that lack the keys raise an alert.'
   ),
-  withServices: boolean(false, 'Whether backups include the services that are registered for discovery.'),
-  withTokens: boolean(false, 'Whether backups include the access tokens.'),
+  withServices: included('Whether backups include the services that are registered for discovery.'),
+  withTokens: included('Whether backups include the access tokens.'),
   password: text('', 'The password with which the backups are encrypted.', secret),
   passwordFile: path('', 'A file whose first line is the encryption password. Use it instead of `password`.', secret),
   identityFile: path(
@@ -52,6 +65,7 @@ export const backupShape = {
     'A key file created by `age-keygen`. The backups are encrypted with this key instead of a password.',
     secret
   ),
+  unencrypted: boolean(false, 'Allows a new target in a bucket without a password or an identity file.'),
   s3Endpoint: text('', 'The URL of the S3 service. Leave it empty for Amazon S3.', secret),
   s3Region: text(
     '',
@@ -87,12 +101,18 @@ export const backupShape = {
 
 export type BackupSection = Values<typeof backupShape>
 
-/** Lists what the scheduled backups include in addition to the pins and their content. */
-export const includedBy = ({ withNames, withServices, withTokens }: BackupSection): BackupContent[] => [
-  ...(withNames ? (['names'] as const) : []),
-  ...(withServices ? (['services'] as const) : []),
-  ...(withTokens ? (['tokens'] as const) : [])
-]
+const isEncrypted = ({ password, passwordFile, identityFile }: BackupSection): boolean =>
+  [password, passwordFile, identityFile].some(Boolean)
+
+/** Lists what the scheduled backups include in addition to the pins and their content, and what they omit on purpose. */
+export function contentsOf(section: BackupSection): { includes: BackupContent[]; omits: BackupContent[] } {
+  const chosen = { names: section.withNames, services: section.withServices, tokens: section.withTokens }
+  const kinds = Object.keys(chosen) as BackupContent[]
+  return {
+    includes: kinds.filter((kind) => chosen[kind] ?? isEncrypted(section)),
+    omits: kinds.filter((kind) => chosen[kind] === false)
+  }
+}
 
 export function backupRules(section: BackupSection): readonly KeyFault[] {
   const keyParts = [
@@ -110,10 +130,12 @@ export function backupRules(section: BackupSection): readonly KeyFault[] {
     if (second !== undefined) return [{ key: second, reason: `${first} is set too. Keep one of them` }]
     return isRequired && first === undefined ? [{ key: names[0]!, reason: `a bucket needs it, or ${names[1]}` }] : []
   }
-  const isEncrypted = [section.password, section.passwordFile, section.identityFile].some(Boolean)
   return [
-    ...(section.withNames && !isEncrypted
+    ...(section.withNames === true && !isEncrypted(section)
       ? [{ key: 'with_names', reason: 'keys are only saved encrypted. Set password, password_file or identity_file' }]
+      : []),
+    ...(section.unencrypted && isEncrypted(section)
+      ? [{ key: 'unencrypted', reason: 'a password or an identity file is set too. Keep one of them' }]
       : []),
     ...(section.target === '' ? [{ key: 'target', reason: 'it is required. For no backups, remove the section' }] : []),
     ...oneOf(

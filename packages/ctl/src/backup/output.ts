@@ -1,10 +1,10 @@
 /** Prints the results of the `backup` commands. */
 
-import type { BackupInfo } from '@quorate/backup'
+import type { BackupInfo, Omission, RestoredKind } from '@quorate/backup'
 import { formatTime } from '@quorate/client'
 import { type Context, jsonIndentSpaces } from '../context.ts'
 import { BrokenPipeError } from '../io.ts'
-import { printable } from '../layout.ts'
+import { counted, printable } from '../layout.ts'
 
 /** Maximum number of items of one kind, such as missing pins, in the text output. The JSON output lists all items. */
 const MAX_LINES = 100
@@ -31,6 +31,16 @@ export async function printResult({ io, json }: Context, value: object, lines: r
     if (!(error instanceof BrokenPipeError)) throw error
   })
 }
+
+const omittedItems: Readonly<Record<RestoredKind, (count: number) => string>> = {
+  names: (count) => `the keys of ${counted(count, 'name')}`,
+  services: (count) => counted(count, 'service'),
+  tokens: (count) => counted(count, 'access token'),
+  shares: (count) => `the links of ${counted(count, 'share')}`
+}
+
+export const layoutOmission = ({ kind, count, reason }: Omission<RestoredKind>): string =>
+  `${omittedItems[kind](count)}, because ${reason}`
 
 export const backupJson = (backup: BackupInfo): object => ({
   id: backup.id,

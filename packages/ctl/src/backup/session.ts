@@ -3,7 +3,7 @@
  * mapping its errors to exit codes.
  */
 
-import { BackupError, type ExtraKind, KeyMissingError, openTarget, type Target, TargetError } from '@quorate/backup'
+import { BackupError, KeyMissingError, KeyNeededError, openTarget, type Target, TargetError } from '@quorate/backup'
 import { parseHumanDuration } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
@@ -63,6 +63,7 @@ export async function withTarget<T>(
   try {
     await using target = await openTarget(args.operands[0] ?? '', {
       create,
+      unencrypted: args.flag('unencrypted'),
       signal,
       env: io.env,
       passwordFile: args.text('password-file'),
@@ -85,22 +86,30 @@ export async function withTarget<T>(
     })
   } catch (error) {
     if (!(error instanceof TargetError || error instanceof BackupError)) throw error
-    const advice = error instanceof KeyMissingError ? KEY_ADVICE : ''
+    const advice = error instanceof KeyNeededError ? NEW_KEY_ADVICE : error instanceof KeyMissingError ? KEY_ADVICE : ''
     const exitCode = error.code === 'damaged' ? exitCodes.damaged : exitCodes.failed
     throw new CtlError(printable(error.message) + advice, { doing, exitCode, cause: error })
   }
 }
 
 const KEY_ADVICE = '. Use --password-file, --identity-file or QUORATE_BACKUP_PASSWORD'
+const NEW_KEY_ADVICE = `${KEY_ADVICE}. To let the provider of the bucket read the backups, add --unencrypted`
 
-/** Parses the option `--include`. */
-export function readExtras(args: Arguments): ExtraKind[] {
-  const words = args.all('include').flatMap((text) => text.split(',').map((word) => word.trim()))
-  const kinds = words.flatMap((word) => (word === 'all' ? ['names', 'services', 'tokens'] : word))
-  return [...new Set(kinds)].map((word) => {
-    if (word === 'names' || word === 'services' || word === 'tokens') return word
-    throw new CtlError(
-      `option --include must be names, services or tokens, several with commas, or all, not ${JSON.stringify(word)}`
-    )
-  })
+/** Parses the options `--include` and `--omit`. With `all`, one option gets the kinds that the other does not name. */
+export function readKinds<Kind extends string>(
+  args: Arguments,
+  kinds: readonly Kind[]
+): { readonly extras: readonly Kind[]; readonly omit: readonly Kind[] } {
+  const wordsOf = (option: string): string[] =>
+    args.all(option).flatMap((text) => text.split(',').map((word) => word.trim()))
+  const read = (option: string, other: string): Kind[] => {
+    const words = wordsOf(option)
+    const unknown = words.find((word) => word !== 'all' && !kinds.some((kind) => kind === word))
+    if (unknown !== undefined)
+      throw new CtlError(
+        `option --${option} must be all, or some of ${kinds.join(',')}, not ${JSON.stringify(unknown)}`
+      )
+    return kinds.filter((kind) => words.includes(kind) || (words.includes('all') && !wordsOf(other).includes(kind)))
+  }
+  return { extras: read('include', 'omit'), omit: read('omit', 'include') }
 }

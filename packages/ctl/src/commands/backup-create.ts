@@ -1,9 +1,9 @@
 /** `backup create`: copies the pins and the content of the cluster to a folder or a bucket. */
 
-import { type CreateProgress, clusterSource, createBackup } from '@quorate/backup'
+import { type CreateProgress, clusterSource, createBackup, extraKinds } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { backupJson, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
-import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
+import { backupJson, layoutNamedPin, layoutOmission, linesOf, printResult } from '../backup/output.ts'
+import { readKinds, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { counted } from '../layout.ts'
@@ -15,32 +15,46 @@ export const command: Command = {
   options: {
     include: {
       type: 'string',
-      describe: 'Also back up some of names,services,tokens, or all. Names need an encrypted target'
+      describe: 'Save some of services,tokens even in an unencrypted target. An encrypted target gets everything'
     },
+    omit: { type: 'string', describe: 'Leave out some of names,services,tokens, or all' },
+    unencrypted: { type: 'boolean', describe: 'Allow a new target in a bucket without a key' },
     ...targetFlags
   },
   operands: targetOperand,
   run: async (args, context) => {
-    const extras = readExtras(args)
+    const kinds = readKinds(args, extraKinds)
     const result = await withTarget(args, context, { doing, create: true }, async ({ target, status, onWait }) => {
       const onProgress = (progress: CreateProgress): void => status.show(() => describe(progress))
       const ports = { source: clusterSource(context.client), target }
-      return { name: target.name, ...(await createBackup(ports, { extras, onProgress, onWait }, context.signal)) }
+      return { name: target.name, ...(await createBackup(ports, { ...kinds, onProgress, onWait }, context.signal)) }
     })
-    const { name, backup, missing, newBlockCount, newBytes, warnings } = result
+    const { name, backup, missing, omitted, newBlockCount, newBytes, warnings } = result
     for (const warning of warnings) await context.warn(warning)
-    const json = { ...backupJson(backup), new_block_count: newBlockCount, new_bytes: newBytes, missing, warnings }
+    const json = {
+      ...backupJson(backup),
+      new_block_count: newBlockCount,
+      new_bytes: newBytes,
+      missing,
+      omitted,
+      warnings
+    }
     await printResult(context, json, [
       ...linesOf('missing', missing, (pin) => `${layoutNamedPin(pin)}: block ${pin.block}: ${pin.reason}`),
       `saved backup ${backup.id} in ${name}: ${counted(backup.pinCount, 'pin')}, ${formatBytes(backup.bytes)}, of which ${formatBytes(newBytes)} are new`
     ])
-    if (backup.namesLeftOut !== undefined)
-      await context.warn(
-        `the backup leaves out ${counted(backup.namesLeftOut, 'name')} of the cluster. To save the keys, use --include names with an encrypted target`
+    const problems = [
+      ...(backup.isComplete ? [] : [`it lacks content of ${counted(backup.missingCount, 'pin')}`]),
+      ...omitted.map(
+        (omission) =>
+          `it leaves out ${layoutOmission(omission)}. To save them, back up from a server, as an admin, into an encrypted target. To do without them, add --omit names`
       )
-    if (backup.isComplete) return
-    const message = `the backup is incomplete: it lacks content of ${counted(backup.missingCount, 'pin')}`
-    throw new CtlError(message, { doing, exitCode: exitCodes.incomplete })
+    ]
+    if (problems.length > 0)
+      throw new CtlError(`the backup is incomplete: ${problems.join(', and ')}`, {
+        doing,
+        exitCode: exitCodes.incomplete
+      })
   }
 }
 

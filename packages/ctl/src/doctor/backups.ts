@@ -3,7 +3,13 @@
  * from elsewhere.
  */
 
-import { type BackupFailureKind, type BackupSchedule, backupScheduleIn, describeBackups } from '@quorate/client'
+import {
+  type BackupFailureKind,
+  type BackupSchedule,
+  backupScheduleIn,
+  backupsLackKeys,
+  describeBackups
+} from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown, warning } from './finding.ts'
 
@@ -50,17 +56,15 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
 }
 
 /** Checks that backups which run on time also contain everything, such as the names, and could be verified. */
-function judgeContent(facts: Facts, { servers, good, leftOut }: BackupSchedule, message: string): Finding {
+function judgeContent(facts: Facts, schedule: BackupSchedule, message: string): Finding {
+  const { servers, good, leftOut } = schedule
   if (leftOut.length > 0) {
-    const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": true`)
+    const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": false`)
     const names = listNames(leftOut.map(({ peer }) => nameOf(facts, peer)))
-    const encrypt = leftOut.some(({ kinds }) => kinds.includes('names'))
-      ? '. Names are saved only in encrypted backups. If the target is not encrypted, set password_file and switch to a new, empty target'
-      : ''
-    return warning(
+    return (backupsLackKeys(schedule) ? problem : warning)(
       'backups',
       message,
-      `set ${keys.join(', ')} in the "backup" section of the configuration of ${names}, then restart each server that you changed${encrypt}`
+      `encrypted backups contain everything. In the "backup" section of the configuration of ${names}, set password_file and a new, empty target. To accept the omission instead, set ${keys.join(', ')}. Then restart each server that you changed`
     )
   }
   const coldFiles = servers.find(({ peer }) => peer === good?.peer)?.verified?.coldFiles ?? 0

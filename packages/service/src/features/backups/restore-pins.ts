@@ -61,6 +61,7 @@ interface Entry extends SavedPin {
   bytes?: number | undefined
   exists: boolean
   readonly note?: string | undefined
+  readonly isLinkOff?: true
   /** The reason why the pin's content is incomplete. Undefined if it is complete. */
   gap?: string | undefined
   /**
@@ -168,6 +169,7 @@ export async function restorePins(
       signal
     )
     for (const [position, { at }] of awaited.entries()) results[at] = withCopies(results[at]!, counts[position]!)
+    for (const { at, isLinkOff } of accepted) if (isLinkOff) results[at] = { ...results[at]!, isLinkOff }
     return results
   } finally {
     release()

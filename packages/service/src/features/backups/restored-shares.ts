@@ -5,9 +5,6 @@ import type { Pins } from '@quorate/ports'
 import { clusterClock, isEndedShare, withShareEnded } from '@quorate/rules'
 import { MIRRORED_FROM } from '../../state/pins/marks.ts'
 
-const LINK_IS_OFF =
-  'the link of the share stays off, because it may have been ended since the backup. To turn it on, restore again with --with-shares'
-
 /**
  * Returns the pin to restore, which keeps a share's content but not its link. A share that is live stays so, because a
  * restore does not replace the claim of its creator.
@@ -15,7 +12,7 @@ const LINK_IS_OFF =
 export async function withoutLink(
   pins: Pick<Pins, 'listed'>,
   saved: Pin
-): Promise<{ readonly pin: Pin; readonly note?: string }> {
+): Promise<{ readonly pin: Pin; readonly isLinkOff?: true }> {
   const share = readShareId(saved.cid)
   // The claim of a mirror needs no marks to count.
   const isMirrored = saved.metadata[MIRRORED_FROM] !== undefined
@@ -23,5 +20,5 @@ export async function withoutLink(
   const pin = withShareEnded({ ...saved, metadata: withoutShareMarks(saved.metadata) }, isMirrored)
   if (isEndedShare(saved) || clusterClock.hasPassed(share.expireAtMs ?? Infinity)) return { pin }
   const present = await pins.listed(saved.cid)
-  return present === undefined || isEndedShare(present) ? { pin, note: LINK_IS_OFF } : { pin }
+  return present === undefined || isEndedShare(present) ? { pin, isLinkOff: true } : { pin }
 }

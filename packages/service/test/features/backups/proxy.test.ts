@@ -19,6 +19,7 @@ it("sends a scheduled run to its bucket through the daemon's proxy, and to the A
   const endpoint = `http://127.0.0.1:${port}`
   const backup = {
     target: 's3://bucket/prefix',
+    unencrypted: true,
     s3_endpoint: endpoint,
     s3_access_key_id: credentials.accessKeyId,
     s3_secret_access_key: credentials.secretAccessKey
@@ -26,6 +27,9 @@ it("sends a scheduled run to its bucket through the daemon's proxy, and to the A
   const section = readDocument({ ...defaultDocument({ kind: 'embedded' }), backup }, '/peer', {}, 'service.json')
     .backup!
   Object.assign(process.env, { http_proxy: proxy.url, no_proxy: 'other.test' })
+  const byDefault = { section: { ...section, unencrypted: false }, api, hasBackups: false }
+  const { failure } = await runInProcess(byDefault, () => undefined, t.signal)
+  assert.match(failure?.message ?? '', /^<target> is a new target in a bucket.*backup\.unencrypted/)
   await runInProcess({ section, api, hasBackups: false }, () => undefined, t.signal)
   assert.ok(apiRequests > 0)
   assert.deepEqual(new Set(proxy.seen.map((line) => new URL(line.split(' ')[1]!).origin)), new Set([endpoint]))

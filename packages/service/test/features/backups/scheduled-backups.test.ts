@@ -8,6 +8,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { openTarget } from '@quorate/backup'
 import { type BackupRecord, backupScheduleIn } from '@quorate/client'
+import { contentsOf } from '@quorate/config'
 import type { Member, Metric } from '@quorate/ports'
 import { listen } from '../../../../backup/test/support/mock-bucket.ts'
 import { until } from '../../../../base/test/until.ts'
@@ -180,6 +181,14 @@ describe('the section backup', () => {
         (error: Error) => reason.test(error.message) && !error.message.includes('vault')
       )
     }
+  })
+
+  it('includes everything if it has a key, unless it turns a kind off', () => {
+    const of = (more: object) => contentsOf(configOf({ target: '/vault', ...more }).backup!)
+    assert.deepEqual(of({ password: 'a' }), { includes: ['names', 'services', 'tokens'], omits: [] })
+    assert.deepEqual(of({ password: 'a', with_names: false }), { includes: ['services', 'tokens'], omits: ['names'] })
+    assert.deepEqual(of({ with_tokens: true }), { includes: ['tokens'], omits: [] })
+    assert.throws(() => of({ password: 'a', unencrypted: true }), /backup.unencrypted/)
   })
 
   it('does not appear in the cause of a failure', () => {

@@ -10,6 +10,8 @@ import {
   type BackupSource,
   clusterSource,
   createBackup,
+  extraKinds,
+  KeyNeededError,
   openTarget,
   pruneBackups,
   type Target,
@@ -19,7 +21,7 @@ import {
 } from '@quorate/backup'
 import { errorMessage } from '@quorate/base'
 import { createClient } from '@quorate/client'
-import { includedBy, readTextFile } from '@quorate/config'
+import { contentsOf, readTextFile } from '@quorate/config'
 import { hideTarget } from './hide-target.ts'
 import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
 
@@ -124,6 +126,7 @@ async function open(): Promise<Target> {
     target.startsWith('s3://') || (!request.hasBackups && (await stat(target).then(Boolean, () => false)))
   const options: TargetOptions = {
     signal,
+    unencrypted: section.unencrypted,
     onDamagedKey: (message) => {
       damagedKeys++
       warn([message])
@@ -222,10 +225,13 @@ async function prune(target: Target): Promise<void> {
 
 async function backUp(target: Target): Promise<RunOutcome['failure']> {
   const source = clusterSource(createClient(request.api))
+  const { includes } = contentsOf(section)
   const { backup, missing, newBytes, damaged, warnings } = await createBackup(
     { source, target },
     {
-      extras: includedBy(section),
+      extras: includes,
+      // The status of the schedule reports what is left out.
+      omit: extraKinds.filter((kind) => !includes.includes(kind)),
       onProgress: ({ pinCount, totalPinCount }) => advance({ done: pinCount, total: totalPinCount, unit: 'pins' })
     },
     signal
@@ -239,9 +245,7 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
   })
   reportAlive()
   warn(warnings)
-  const { id, pinCount: pins, namesLeftOut } = backup
-  if (backup.isComplete)
-    send({ type: 'good', summary: { id, pins, newBytes, ...(namesLeftOut !== undefined && { namesLeftOut }) } })
+  if (backup.isComplete) send({ type: 'good', summary: { id: backup.id, pins: backup.pinCount, newBytes } })
   await findServices(source)
   const { blocker, unrecorded } = await verify(target, damaged)
   if (!backup.isComplete) {
@@ -263,9 +267,10 @@ async function run(): Promise<RunOutcome['failure']> {
     return await backUp(target)
   } catch (error) {
     const isOfTarget = !isOpen || /^(?:Target|Backup)Error$/.test((error as Error | undefined)?.name ?? '')
+    const advice = error instanceof KeyNeededError ? '. Set backup.password_file, or else backup.unencrypted' : ''
     const message = signal.aborted
       ? 'its process was told to stop'
-      : errorMessage(error).replace('QUORATE_BACKUP_PASSWORD', 'backup.password')
+      : errorMessage(error).replace('QUORATE_BACKUP_PASSWORD', 'backup.password') + advice
     return { kind: isOfTarget && !signal.aborted ? 'target' : 'run', message: hideTarget(message, section, secrets) }
   }
 }

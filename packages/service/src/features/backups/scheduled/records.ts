@@ -11,7 +11,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { errorMessage, Lock, type Logger } from '@quorate/base'
 import { type BackupRecord, backupRecordsIn, backupsMetric, type PeerIdString } from '@quorate/client'
-import { type BackupSection, includedBy } from '@quorate/config'
+import { type BackupSection, contentsOf } from '@quorate/config'
 import type { Informer, Members, Metric, PeerMonitor } from '@quorate/ports'
 import * as z from 'zod'
 import { measured } from '../../../cluster/monitor/informers/measured.ts'
@@ -75,7 +75,7 @@ export class BackupRecords {
       // If verification is turned off, its last result is dropped. Otherwise no run would ever clear the damage that it
       // reports.
       ...(verified && section?.verifyWithinMs !== 0 && { verified }),
-      ...(section && { includes: includedBy(section) }),
+      ...(section && contentsOf(section)),
       ...(kept?.failure && { failure: { ...kept.failure, count: 0 } }),
       version: Math.max(Date.now(), (before?.version ?? 0) + 1),
       intervalMs: section?.intervalMs ?? 0

@@ -210,11 +210,6 @@ export class ScheduledBackups extends LoopWorker {
     if (isGood) {
       this.activity.finish()
       logger.info({ ...summary, seconds: Math.round((Date.now() - beganMs) / 1000) }, 'made a backup')
-      if (summary?.namesLeftOut !== undefined)
-        logger.warn(
-          { names: summary.namesLeftOut },
-          'the backup leaves out the names and their keys. Set backup.with_names'
-        )
     }
     if (failure === undefined) return
     this.activity.noteError(failure.message)
