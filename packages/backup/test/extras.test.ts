@@ -12,7 +12,7 @@ import { MemoryDestination } from './support/memory-destination.ts'
 import { MemorySource } from './support/memory-source.ts'
 import { MemoryTarget } from './support/memory-target.ts'
 
-const token = { name: '', role: 'read', created: '2001-01-01T00:00:00Z' }
+const token = { name: '', role: 'read', created: '2001-01-01T00:00:00Z', expire_at: '0001-01-01T00:00:00Z' }
 const saved = {
   names: { names: [{ label: 'www', key: 'a2V5' }] },
   services: { nodes: [{ name: 'one', services: [{ id: 'web' }], checks: [] }] },

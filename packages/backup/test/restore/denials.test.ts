@@ -20,6 +20,8 @@ function clusterWith(...erased: CID[]) {
   const destination: RestoreDestination = {
     has: memory.has.bind(memory),
     restoreExtra: memory.restoreExtra.bind(memory),
+    isEmpty: async () => true,
+    countLacking: async () => 0,
     async restore(lines, blocks, signal) {
       const all = await Array.fromAsync(blocks, ({ cid, bytes }) => ({ cid, bytes: Buffer.from(bytes) }))
       got.push(...all.map(({ bytes }) => String(bytes)))

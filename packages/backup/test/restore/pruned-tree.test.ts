@@ -55,6 +55,8 @@ class Saved extends MemorySource {
     const destination: RestoreDestination = {
       has: memory.has.bind(memory),
       restoreExtra: memory.restoreExtra.bind(memory),
+      isEmpty: async () => true,
+      countLacking: async () => 0,
       restoreDenials: async () => ({ erased: [erased], notes: [] }),
       async restore(lines, blocks) {
         for await (const { cid, bytes } of blocks) sent.set(blockKey(cid), Buffer.from(bytes))

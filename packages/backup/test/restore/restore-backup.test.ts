@@ -65,6 +65,8 @@ describe('restoreBackup', () => {
     const slow: RestoreDestination = {
       has: (lines) => destination.has(lines),
       restoreExtra: async () => [],
+      isEmpty: async () => true,
+      countLacking: async () => 0,
       async restore(lines, blocks, _signal, options) {
         const kept: Block[] = []
         let count = 0

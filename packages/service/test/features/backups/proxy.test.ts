@@ -29,7 +29,7 @@ it("sends a scheduled run to its bucket through the daemon's proxy, and to the A
   Object.assign(process.env, { http_proxy: proxy.url, no_proxy: 'other.test' })
   const byDefault = { section: { ...section, unencrypted: false }, api, hasBackups: false }
   const { failure } = await runInProcess(byDefault, () => undefined, t.signal)
-  assert.match(failure?.message ?? '', /^<target> is a new target in a bucket.*backup\.unencrypted/)
+  assert.match(failure?.message ?? '', /^<target> is a new target .*backup\.unencrypted/)
   await runInProcess({ section, api, hasBackups: false }, () => undefined, t.signal)
   assert.ok(apiRequests > 0)
   assert.deepEqual(new Set(proxy.seen.map((line) => new URL(line.split(' ')[1]!).origin)), new Set([endpoint]))
