@@ -27,7 +27,7 @@ import type { BlockReader } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { isRestoredTime, setAttributes } from '../../packages/ctl/src/content/attributes.ts'
 import type { Io } from '../../packages/ctl/src/io.ts'
-import { isSettled } from '../../packages/ctl/src/sync/local-folder.ts'
+import { isSettled } from '../../packages/ctl/src/local-file.ts'
 import { type SyncRequest, syncFolder } from '../../packages/ctl/src/sync/sync-folder.ts'
 import { Difference } from '../../packages/service/src/content/upload/difference.ts'
 import { until } from '../e2e/support/daemon.ts'
@@ -329,15 +329,36 @@ describe('sync', () => {
     assert.equal((await peer.sync()).cid, await added(peer.source))
   })
 
-  it('warns of a file that changes while it is read, and reads it again the next time', async () => {
+  it('reads a file again that is rewritten while it is sent', async () => {
     const peer = new Destination()
     peer.write('busy', seeded('busy').bytes(50_000))
+    peer.write('large', seeded('large').bytes(1_200_000))
     await peer.settle()
-    peer.beforeStoring = () => fs.writeFileSync(join(peer.source, 'busy'), 'new', { flag: 'r+' })
-    await peer.sync({ partBytes: 16_384 })
-    assert.match(peer.warnings.join(), /changed while being read.*: busy/)
-    peer.beforeStoring = () => {}
-    assert.equal((await peer.sync()).cid, await added(peer.source))
+    peer.beforeStoring = () => {
+      if (peer.parts.length === 1) peer.write('large', seeded('new').bytes(1_200_000))
+    }
+    const options = { ...SMALL, chunker: 'size-65536' }
+    assert.equal((await peer.sync({ options, partBytes: 16_384 })).cid, await added(peer.source, options))
+  })
+
+  it('keeps the old copy of a file that is rewritten during every reading, and syncs the others', async (t) => {
+    const [peer, expected] = [await synced(), await synced()]
+    for (const one of [peer, expected]) one.write('new', 'added')
+    peer.write('large', seeded('changed').bytes(1_200_000))
+    const { readSync } = fs
+    let count = 0
+    t.mock.method(createRequire(import.meta.url)('node:fs'), 'readSync', (...args: Parameters<typeof readSync>) => {
+      const bytes = readSync(...args)
+      // The first reading is for the hash. The others have sent blocks when they fail.
+      if (bytes === 1 << 20 && args.length === 2 && ++count > 1) peer.write('large', seeded(count).bytes(1_200_000))
+      return bytes
+    })
+    syncBuiltinESMExports()
+    const { cid, scan } = await peer.sync().finally(() => {
+      t.mock.restoreAll()
+      syncBuiltinESMExports()
+    })
+    assert.deepEqual([cid, scan.skipped.get('large')?.why, count], [await added(expected.source), 'unreadable', 5])
   })
 
   it('keeps excluded files as they were, also in folders that are gone, until they are to be deleted', async () => {
@@ -361,13 +382,13 @@ describe('sync', () => {
     assert.equal((await peer.sync()).cid, await added(peer.source))
   })
 
-  for (const failing of [1, 2, 3, 4, 5, 6, 7, 8])
+  for (const failing of [1, 2, 3, 4])
     it(`keeps the stored version of a file if read number ${failing} fails`, async (t) => {
       const [peer, expected] = [await synced(), await synced()]
-      // Each file is read to its end twice: for its hash, and to be sent.
+      // Each file is read twice: for its hash, and to be sent.
       const [old, fresh] = ['folder1/file1', 'new']
       for (const path of [old, fresh]) peer.write(path, seeded(path).bytes(9000))
-      const [failed, stored] = [1, 2, 5, 6].includes(failing) ? [old, fresh] : [fresh, old]
+      const [failed, stored] = [1, 3].includes(failing) ? [old, fresh] : [fresh, old]
       expected.write(stored, seeded(stored).bytes(9000))
       await peer.settle()
       const { readSync } = fs

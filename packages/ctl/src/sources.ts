@@ -7,21 +7,29 @@
  */
 
 import {
-  closeSync,
+  type BigIntStats,
   createReadStream,
   type Dirent,
   lstatSync,
-  openSync,
   readdirSync,
   readlinkSync,
-  readSync,
-  type Stats
+  type Stats,
+  statSync
 } from 'node:fs'
 import { basename, join, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
+import {
+  FileChangedError,
+  LocalFile,
+  onDisk,
+  orReadError,
+  type ReadOptions,
+  readError,
+  rereading
+} from './local-file.ts'
 import { isLastPiece, PieceReader } from './piece-reader.ts'
 import { isSecret } from './secrets.ts'
 
@@ -40,6 +48,11 @@ export interface WalkOptions {
   readonly signal: AbortSignal
 }
 
+export interface OpenOptions extends Pick<ReadOptions, 'isRepeat'> {
+  /** True for a consumer that copies the content as the importer does. */
+  readonly reusesBuffers?: boolean
+}
+
 export function isUrl(path: string): boolean {
   return /^https?:\/\//i.test(path)
 }
@@ -51,9 +64,6 @@ export function isUrl(path: string): boolean {
 export function isOpenFile(path: string): boolean {
   return /^\/dev\/(?:stdin|fd\/\d+)$/.test(path)
 }
-
-/** Converts a path for use in file system calls. A path that is not valid UTF-8 is passed as its original bytes. */
-export const onDisk = (path: string): string | Buffer => (path.isWellFormed() ? path : bytesOfName(path))
 
 type Kind = Pick<Dirent, 'isFile' | 'isDirectory' | 'isSymbolicLink'>
 
@@ -163,15 +173,16 @@ export async function measureSources(
 }
 
 /**
- * Yields the parts of the upload for the given paths and URLs.
+ * Yields the parts of the upload for the given paths and URLs. A small file that changes is read again here. For a large
+ * one, the caller repeats the upload.
  *
- * @param reusesBuffers - true for a consumer that copies the content as the importer does
  * @throws {CtlError} for the invalid paths that {@link measureSources} rejects, and if something cannot be read
+ * @throws {FileChangedError} from the content of a file that is rewritten, before that content ends
  */
 export function* openSources(
   paths: readonly string[],
   options: WalkOptions,
-  { reusesBuffers = false } = {}
+  how: OpenOptions = {}
 ): Generator<AddSource> {
   const reader = new PieceReader()
   for (const top of paths) {
@@ -179,41 +190,49 @@ export function* openSources(
     else if (isOpenFile(top)) yield { path: nameOf(top), content: readFile(top) }
     else {
       for (const { path, name, kind } of walk(top, options)) {
-        const entry = options.withStats === true ? { path: name, ...statOf(path) } : { path: name }
-        if (kind.isFile()) yield* inPieces(entry, path, reader, reusesBuffers)
-        else if (kind.isDirectory()) yield { ...entry, type: 'directory' }
+        if (kind.isFile()) {
+          // The file stays open until the next source is requested.
+          using file = new LocalFile(path, { signal: options.signal, isRepeat: how.isRepeat })
+          const content = contentOf(file, reader, options, how)
+          yield options.withStats ? { path: name, ...statOf(file.stats), content } : { path: name, content }
+          continue
+        }
+        const stats = options.withStats && statOf(orReadError(path, () => lstatSync(onDisk(path), { bigint: true })))
+        const entry = { path: name, ...stats }
+        if (kind.isDirectory()) yield { ...entry, type: 'directory' }
         else yield { ...entry, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
       }
     }
   }
 }
 
-/**
- * Yields one file, which stays open until the next source is requested. It reads to the end of the file instead of
- * asking for its size, which would be wrong for files in `/proc`.
- */
-function* inPieces(entry: AddSource, path: string, reader: PieceReader, reusesBuffers: boolean): Generator<AddSource> {
-  const file = orReadError(path, () => openSync(onDisk(path), 'r'))
-  try {
-    const pieces = reader.pieces((buffer) => orReadError(path, () => readSync(file, buffer)))
-    const first = pieces.next().value!
-    async function* all(): AsyncGenerator<Uint8Array> {
-      yield first
-      yield* pieces
-    }
-    if (reusesBuffers) yield { ...entry, content: isLastPiece(first) ? first : all() }
-    else yield { ...entry, content: isLastPiece(first) ? Buffer.from(first) : readFile(path) }
-  } finally {
-    closeSync(file)
+function contentOf(
+  file: LocalFile,
+  reader: PieceReader,
+  { signal, withStats }: WalkOptions,
+  { reusesBuffers }: OpenOptions
+): Uint8Array | AsyncGenerator<Uint8Array> {
+  const kept = (piece: Uint8Array): Uint8Array => (reusesBuffers ? piece : Buffer.from(piece))
+  const pieces = reader.pieces((buffer) => file.read(buffer))
+  const first = pieces.next().value!
+  const isSmall = isLastPiece(first)
+  if (isSmall && file.isUntouched()) return kept(first)
+  async function* all(): AsyncGenerator<Uint8Array> {
+    yield kept(first)
+    for (const piece of pieces) yield kept(piece)
+    await file.verify()
   }
-}
-
-export function orReadError<T>(path: string, call: () => T): T {
-  try {
-    return call()
-  } catch (error) {
-    throw readError(path, error)
+  async function* afterRereading(): AsyncGenerator<Uint8Array> {
+    yield await rereading(async (isRepeat) => {
+      using again = isRepeat ? new LocalFile(file.path, { signal, isRepeat }) : undefined
+      const bytes = again === undefined ? first : reader.pieces((buffer) => again.read(buffer)).next().value!
+      if (!isLastPiece(bytes)) throw new FileChangedError(file.path)
+      await (again ?? file).verify()
+      return kept(bytes)
+    }, signal)
   }
+  // A modification time that has been sent belongs to the first reading only.
+  return isSmall && !withStats ? afterRereading() : all()
 }
 
 /** Splits nanoseconds since 1970 into seconds and a fraction, which is not negative even for times before 1970. */
@@ -226,10 +245,10 @@ export function splitTime(mtimeNs: bigint): { mtime: number; mtimeNsecs: number 
 /** Converts a mode to the format of Go, which the importer takes. Go has setuid, setgid and sticky in other bits. */
 export const goModeOf = (mode: number): number => (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
 
-function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> {
-  const { mode, mtimeNs } = orReadError(path, () => lstatSync(onDisk(path), { bigint: true }))
-  return { mode: Number(mode), ...splitTime(mtimeNs) }
-}
+const statOf = ({ mode, mtimeNs }: BigIntStats): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> => ({
+  mode: Number(mode),
+  ...splitTime(mtimeNs)
+})
 
 const readBytes = 1024 * 1024
 
@@ -242,8 +261,20 @@ export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-const readError = (path: string, cause: unknown): CtlError =>
-  new CtlError(`cannot read ${JSON.stringify(path)}: ${(cause as Error).message}`, { cause })
+/** Whether a path leads to a regular file, which unlike a pipe can be read again. */
+export const isRegularFile = (path: string): boolean =>
+  !isOpenFile(path) && orReadError(path, () => statSync(onDisk(path))).isFile()
+
+/**
+ * Streams a regular file that is to be stored.
+ *
+ * @throws {FileChangedError} in place of the end, if the file was rewritten
+ */
+export async function* readVerified(path: string, options: ReadOptions): AsyncGenerator<Uint8Array> {
+  using file = new LocalFile(path, options)
+  for (const piece of new PieceReader().pieces((buffer) => file.read(buffer))) yield Buffer.from(piece)
+  await file.verify()
+}
 
 /** Returns the name that a path or URL from the command line gets in the upload. */
 export function nameOf(path: string): string {

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { it } from 'node:test'
 import { simulate } from '../../platform/simulate.ts'
 import { rawCid } from '../support/content.ts'
@@ -102,5 +103,45 @@ it('denies and erases all versions of a secret that was synced, by its path', as
     assert.equal(await ctl('ls', '/data').then((text) => text.trim().split('\n').length), 2)
     await ctl('erase', '--yes', '--reason', 'leak', '--owner', 'ann', '/data/.env')
     assert.deepEqual(await left(), [false, false, false])
+  })
+})
+
+it('leaves no version of a secret on any disk after the steps of the manual', async () => {
+  await simulate(3, async () => {
+    const peers = await bootstrapCluster(3)
+    const first = peers[0]!
+    const source = join(tmpdir(), 'source')
+    const env = { XDG_CACHE_HOME: join(tmpdir(), 'cache') }
+    const attempt = (...words: string[]) => run(first.programs.ctl, ['--host', first.api, ...words], { env })
+    const ctl = async (...words: string[]) => (await succeed({ ctl: attempt } as Daemon, ...words)).stdout
+    const having = (key: string): string[] =>
+      peers.flatMap(({ folder }) =>
+        fs
+          .readdirSync(folder, { recursive: true, withFileTypes: true })
+          .filter((entry) => entry.isFile() && !entry.name.startsWith('ballast'))
+          .map(({ parentPath, name }) => join(parentPath, name))
+          .filter((path) => fs.readFileSync(path).includes(key))
+      )
+    await first.client.files.setCopies(2, 2)
+    await ctl('files', 'keep', '0')
+    fs.mkdirSync(source)
+    // This keeps the garbage in each pack far below a fifth.
+    fs.writeFileSync(join(source, 'photo'), randomBytes(200_000))
+    const keys = Array.from({ length: 3 }, () => randomBytes(12).toString('hex'))
+    for (const [at, key] of keys.entries()) {
+      // The tree forgets the first version.
+      if (at === 2) await ctl('files', 'keep', '30d')
+      fs.writeFileSync(join(source, '.env'), key)
+      await ctl('sync', source, '/data')
+      // The peer that is no holder keeps what it has read.
+      for (const { client } of peers) assert.equal(await text(client.files.read('/data/.env')), key)
+    }
+    assert.notDeepEqual(having(keys[0]!), [])
+
+    await ctl('deny', 'add', '--reason', 'synced by mistake', '/data/.env')
+    await ctl('erase', '--yes', '/data/.env')
+    await ctl('ipfs', 'gc')
+    assert.deepEqual(keys.map(having), [[], [], []])
+    assert.equal((await first.client.files.stat('/data/photo')).size, 200_000)
   })
 })

@@ -23,6 +23,7 @@ import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { openBar, type ProgressBar } from '../progress.ts'
+import { repeatUpload } from '../repeat-upload.ts'
 import { refusePinnedSecrets, refuseSecretsInPublicTree, secretFlags } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { isOpenFile, isUrl, measureSources, nameOf, openSources } from '../sources.ts'
@@ -238,31 +239,26 @@ export const command: Command = {
     let root: AddedOutput | undefined
     try {
       const { client, signal } = context
-      const open = (how?: { reusesBuffers: boolean }) => openSources(args.operands, walk, how)
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
-      const print = (outputs: AsyncIterable<AddedOutput>) => printOutputs(args, context, outputs, bar)
-      async function* upload(): AsyncGenerator<AddedOutput> {
-        const yielded: AddedOutput[] = []
+      async function* upload(isRepeat: boolean): AsyncGenerator<AddedOutput | 'again'> {
+        const open = (how?: { reusesBuffers: boolean }) => openSources(args.operands, walk, { ...how, isRepeat })
+        if (toFiles !== undefined) return yield* client.files.add(toFiles, open(), { ...options, parents: true }, call)
+        if (!mayUseParts(args, options)) return yield* client.add(open(), options, call)
         const isSmall = totalBytes <= ONE_REQUEST_BYTES
         if (isSmall)
           try {
-            for await (const output of client.add(open(), options, call)) {
-              if (output.cid !== undefined) yielded.push(output)
-              yield output
-            }
-            return
+            return yield* client.add(open(), options, call)
           } catch (error) {
             if (!mayNeedSmallerParts(error)) throw error
             await context.warn(`${printable(errorMessage(error))}. Trying again`)
+            yield 'again'
           }
         const { addInParts } = await import('../sync/add-in-parts.ts')
         const name = args.operands.map(nameOf).join(', ').slice(0, 256)
         const firstBytes = isSmall ? ONE_REQUEST_BYTES / 4 : undefined
-        yield* addInParts(context, { open, options, name, onUpload: call.onUpload, firstBytes, yielded })
+        yield* addInParts(context, { open, options, name, onUpload: call.onUpload, firstBytes })
       }
-      if (toFiles !== undefined)
-        root = await print(client.files.add(toFiles, open(), { ...options, parents: true }, call))
-      else root = await print(mayUseParts(args, options) ? upload() : client.add(open(), options, call))
+      root = await printOutputs(args, context, repeatUpload(upload, !args.operands.some(isOpenFile), signal), bar)
     } catch (cause) {
       if (!refusesExtendedOptions(cause)) throw cause
       const given = Object.keys(extendedFlags)

@@ -11,8 +11,9 @@ import {
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
+import { rereading } from '../local-file.ts'
 import { parseMtime } from '../moments.ts'
-import { readFile } from '../sources.ts'
+import { isRegularFile, readFile, readVerified } from '../sources.ts'
 import { type FilesCommand, onePath, readBytes, readPath } from './operands.ts'
 
 const twoPaths = { usage: '<source> <destination>', min: 2, max: 2 }
@@ -62,8 +63,17 @@ async function write(args: Arguments, context: Context): Promise<void> {
   }
   const count = readBytes(args, 'count') ?? Number.POSITIVE_INFINITY
   try {
-    const content = firstBytes(file === '-' ? process.stdin : readFile(file), count)
-    await printRoot(context, await context.client.files.write(readPath(path), content, options))
+    const { client, signal } = context
+    const target = readPath(path)
+    const isRegular = file !== '-' && isRegularFile(file)
+    const contentOf = (isRepeat: boolean) =>
+      isRegular
+        ? readVerified(file, { signal, isRepeat, maxBytes: count })
+        : firstBytes(file === '-' ? process.stdin : readFile(file), count)
+    await printRoot(
+      context,
+      await rereading((isRepeat) => client.files.write(target, contentOf(isRepeat), options), signal)
+    )
   } finally {
     // After a refusal, a read that is still waiting for input would keep the process alive.
     if (file === '-') process.stdin.destroy()

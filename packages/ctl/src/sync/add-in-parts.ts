@@ -3,7 +3,6 @@
  * memory. If it has lost it, the files are read again from their beginning.
  */
 
-import { crc32 } from 'node:zlib'
 import { loadEncoder } from '@quorate/backup/blocks'
 import { errorCode, orUndefined } from '@quorate/base'
 import {
@@ -40,27 +39,10 @@ export interface AddRequest {
   readonly onUpload: (sentBytes: number) => void
   /** The size of the first part. @default 900 KiB */
   readonly firstBytes?: number | undefined
-  /** The lines that an attempt in one request has yielded before it failed. */
-  readonly yielded?: readonly AddedOutput[]
 }
 
-/** Has the same results as `QuorateClient.add`, which it uses if the peer takes no parts. */
-export async function* addInParts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput> {
-  // A checksum of each line that was yielded, so that a new beginning does not repeat it.
-  const sumOf = ({ cid, name }: AddedOutput): number => crc32(cid + name)
-  const shown = request.yielded?.map(sumOf) ?? []
-  let at = 0
-  for await (const output of attempts(context, request)) {
-    if (output === 'again') at = 0
-    else if (output.cid !== undefined) {
-      const sum = sumOf(output)
-      if (shown[at] !== sum) yield output
-      shown[at++] = sum
-    }
-  }
-}
-
-async function* attempts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput | 'again'> {
+/** Has the same results as `QuorateClient.add`, which it uses if the peer takes no parts. `again` marks a new beginning. */
+export async function* addInParts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput | 'again'> {
   const { client, signal } = context
   const { open, name, onUpload } = request
   const encoder = await loadEncoder()

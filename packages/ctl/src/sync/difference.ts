@@ -285,10 +285,10 @@ export class Difference {
     )
   }
 
-  /** Drops the first blocks of files that could not be read to their end. The peer would refuse them. */
+  /** Drops the first blocks of files that could not be read to their end, or that changed meanwhile. The peer would refuse them. */
   #dropUnlinked(): void {
     const { local } = this.#init
-    if (local.scan.skipped.size === 0) return
+    if (!local.hasStrays) return
     const linked = new Set([local.cid])
     for (const block of this.#inner.toReversed())
       if (linked.has(block.cid)) for (const link of linksOf(block)) linked.add(link)
@@ -311,6 +311,11 @@ export class Difference {
       this.#count(uploader.items.slice(0, some.count).map(({ value }) => value.size))
       uploader.keep((_leaf, at) => at >= some.count)
     }
+    if (!this.#canRepeat && this.#init.local.hasStrays)
+      throw new ApiError(
+        'file-changed',
+        'a file has changed or failed while it was sent, so the upload must start over'
+      )
     if (this.#spool === undefined) yield* this.#closingFrames()
     else {
       for (const cid of this.previous.pathsTo([...this.#merged, ...this.#spool])) yield frameOf(cid)

@@ -7,25 +7,17 @@
  * consistent even if a file changes in between.
  */
 
-import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, readSync } from 'node:fs'
+import { constants, lstatSync, readlinkSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { type loadEncoder, type Outline, outlineOf, PbNode, unpackCid } from '@quorate/backup/blocks'
 import type { AddOptions } from '@quorate/client'
 import { isRestoredTime } from '../content/attributes.ts'
 import { decodeNode } from '../content/unixfs.ts'
 import { CtlError } from '../io.ts'
+import { isSettled, LocalFile, onDisk, orReadError, rereading } from '../local-file.ts'
 import { isLastPiece, PieceReader } from '../piece-reader.ts'
-import { goModeOf, onDisk, orReadError, splitTime } from '../sources.ts'
-import {
-  type Folder,
-  folderOf,
-  isSameStamp,
-  type Listing,
-  readStamp,
-  type Scan,
-  STAMP_LENGTH,
-  setStamp
-} from './scan.ts'
+import { goModeOf, splitTime } from '../sources.ts'
+import { type Folder, folderOf, type Listing, readStamp, type Scan, setStamp } from './scan.ts'
 
 export type Encoder = Awaited<ReturnType<typeof loadEncoder>>
 
@@ -54,22 +46,12 @@ const TURN_MS = 20
 const UNKNOWN: Link = { cid: '', size: 0 }
 const SECOND = 1_000_000_000n
 
-/**
- * Whether a later change of a file is certain to change its times. File systems take the time from a clock that
- * advances in steps: of up to 10 ms on Linux, and of up to 2 s where times have no fraction. A second write within the
- * same step leaves the times as they are, so the CID of a file that was read during that step must not be cached.
- */
-export function isSettled({ ctimeNs, mtimeNs }: Pick<BigIntStats, 'ctimeNs' | 'mtimeNs'>, readAtMs: number): boolean {
-  const stepMs = ctimeNs % SECOND === 0n ? 2100 : 30
-  const ageMs = (ns: bigint): number => readAtMs - Number(ns / 1_000_000n)
-  return ageMs(ctimeNs) > stepMs && Math.abs(ageMs(mtimeNs)) > stepMs
-}
-
 export class LocalFolder {
   readonly scan: Scan
-  /** The paths of the files that were read, and of those that changed while they were last read. */
+  /** The paths of the files that were read. */
   readonly read = new Set<string>()
-  readonly changing = new Set<string>()
+  /** Whether `send` has passed on blocks of a reading that then failed. Nothing may link to them. */
+  hasStrays = false
   /** What the destination has in the place of each changed file, by its path. It stays if `send` cannot read it. */
   readonly replaced = new Map<string, Link>()
   /** How many new and changed files `send` could not read. */
@@ -304,8 +286,12 @@ export class LocalFolder {
     this.#turnAtMs = performance.now() + TURN_MS
   }
 
+  #readFile(folder: Folder, at: number, put?: Put): Promise<void> {
+    return rereading((isRepeat) => this.#readOnce(folder, at, isRepeat, put), this.#signal)
+  }
+
   /** Imports a file or a symbolic link, and records its CID together with the stamp that it had before it was read. */
-  async #readFile(folder: Folder, at: number, put?: Put): Promise<void> {
+  async #readOnce(folder: Folder, at: number, isRepeat: boolean, put?: Put): Promise<void> {
     await this.#giveWay()
     const path = folder.path + folder.names[at]
     const file = this.pathOf(folder, folder.names[at]!)
@@ -320,14 +306,10 @@ export class LocalFolder {
     const isLink = (readStamp(folder.stamps, at).mode & constants.S_IFMT) === constants.S_IFLNK
     // The flags matter if the file was replaced after the scan: a link is not followed, and a pipe does not block.
     const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
-    const handle = isLink ? undefined : attempt(() => openSync(onDisk(path), flags))
-    const statNow = (): BigIntStats =>
-      attempt(() =>
-        handle === undefined ? lstatSync(onDisk(path), { bigint: true }) : fstatSync(handle, { bigint: true })
-      )
+    using handle = isLink ? undefined : new LocalFile(path, { signal: this.#signal, isRepeat }, flags)
     try {
-      const readAtMs = Date.now()
-      const before = statNow()
+      const readAtMs = handle?.openedAtMs ?? Date.now()
+      const before = handle?.stats ?? attempt(() => lstatSync(onDisk(path), { bigint: true }))
       if (!isLink && !before.isFile()) throw new CtlError(`cannot read ${JSON.stringify(path)}: it is no longer a file`)
       // If reading fails, the earlier CID must not be cached with the new stamp.
       this.#unsettled.add(path)
@@ -343,28 +325,30 @@ export class LocalFolder {
         size = node.dagBytes
       } else {
         const pieces = this.#reader.pieces((buffer) => {
-          const count = attempt(() => readSync(handle, buffer))
+          const count = handle.read(buffer)
           if (put !== undefined) this.onProgress(count)
           return count
         })
         const first = pieces.next().value!
-        const small = isLastPiece(first) ? this.#writer.smallFile(first, stat) : undefined
+        const isWhole = isLastPiece(first)
+        if (isWhole && !handle.isUntouched()) await handle.verify()
+        const small = isWhole ? this.#writer.smallFile(first, stat) : undefined
         if (small !== undefined) await emit(small.block)
-        size = (small?.node ?? (await this.#writer.file(this.#inTurns(first, pieces), emit, () => {}, stat))).dagBytes
+        const node = small?.node ?? (await this.#writer.file(this.#inTurns(first, pieces), emit, () => {}, stat))
+        if (!isWhole) await handle.verify()
+        size = node.dagBytes
       }
-      const after = new BigInt64Array(STAMP_LENGTH)
-      setStamp(after, 0, statNow())
-      const isSame = isSameStamp(folder.stamps, at, after, 0)
-      this.changing[isSame ? 'delete' : 'add'](file)
-      if (isSame && isSettled(before, readAtMs)) this.#unsettled.delete(path)
+      // If the file has changed since, its stamp differs from the cached one.
+      if (isSettled(before, readAtMs)) this.#unsettled.delete(path)
       // The outline of a file with several blocks costs little now, and another reading of the file later.
       if (put === undefined && this.storesTimes && (size > last!.length || this.#outlined.has(path)))
         this.#outlines.set(cid, outlineOf(unpackCid(cid), last!))
       this.read.add(file)
       this.#hasNews = true
       this.#setCid(folder, at, { cid, size })
-    } finally {
-      if (handle !== undefined) closeSync(handle)
+    } catch (error) {
+      this.hasStrays ||= put !== undefined && last !== undefined
+      throw error
     }
   }
 

@@ -10,8 +10,9 @@ import { errorCode, orUndefined } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { mountPoints } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
+import { FileChangedError, onDisk, orReadError } from '../local-file.ts'
 import { isSecret } from '../secrets.ts'
-import { listFolder, onDisk, orReadError, type WalkOptions } from '../sources.ts'
+import { listFolder, type WalkOptions } from '../sources.ts'
 
 /** The numbers in the *stamp* of an entry, by their position. An entry is unchanged only if all of them are. */
 const [SIZE, CTIME, INODE, MTIME, MODE] = [0, 1, 2, 3, 4]
@@ -132,7 +133,8 @@ export async function scan(
   const skip: Scan['skip'] = (path, error, why) => {
     if (!isLenient || path === source || !(error instanceof CtlError)) throw error
     const isGone = error.cause === undefined || ['ENOENT', 'ENOTDIR', 'ELOOP'].includes(String(errorCode(error.cause)))
-    result.skipped.set(within(path), { why: why ?? (isGone ? 'vanished' : 'unreadable'), error })
+    const isVanished = isGone && !(error instanceof FileChangedError)
+    result.skipped.set(within(path), { why: why ?? (isVanished ? 'vanished' : 'unreadable'), error })
   }
   const points = new Set(Array.from(mountPoints(), (path = '') => nameOfBytes(Buffer.from(path, 'latin1'))))
   const deviceOf = (path: string): number | undefined => orUndefined(() => lstatSync(onDisk(path)).dev)

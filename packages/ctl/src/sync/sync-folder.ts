@@ -84,9 +84,8 @@ export async function openFolder(
   }
 }
 
-/** Sends a difference, shows its progress, and warns of files that were being written. */
+/** Sends a difference, and shows its progress. */
 export async function send(
-  context: SyncContext,
   difference: Difference,
   local: LocalFolder,
   bar: ProgressBar | undefined
@@ -96,12 +95,7 @@ export async function send(
     bytes += more
     bar?.update(Math.min(bytes, local.scan.bytes))
   }
-  const stored = await difference.send(onProgress).finally(() => bar?.clear())
-  if (local.changing.size > 0)
-    await context.warn(
-      `changed while being read, so the stored copy may mix old and new bytes: ${listPaths([...local.changing])}`
-    )
-  return stored
+  return await difference.send(onProgress).finally(() => bar?.clear())
 }
 
 /**
@@ -211,7 +205,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
         if (!force) await confirmDeletions(context.io, path, counts, local.scan.files)
       }
       if (checksum) await difference.verify()
-      problems = (await send(context, difference, local, await request.openBar?.(local.scan.bytes))).problems
+      problems = (await send(difference, local, await request.openBar?.(local.scan.bytes))).problems
     } catch (error) {
       if (errorCode(error) === 'over-quota') await difference.releaseParts()
       if (errorCode(error) !== 'file-changed' || count === MAX_ATTEMPTS) throw error

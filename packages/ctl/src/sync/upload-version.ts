@@ -2,6 +2,7 @@
 
 import { ApiError, defaultAddOptions, type PinOptions } from '@quorate/client'
 import type { Context } from '../context.ts'
+import { rereading } from '../local-file.ts'
 import type { ProgressBar } from '../progress.ts'
 import { openSources, type WalkOptions } from '../sources.ts'
 import { compare } from './compare.ts'
@@ -41,9 +42,11 @@ export async function uploadVersion(context: Context, request: VersionRequest): 
   if (cid !== undefined) return cid
   const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
   const add = { ...pin, recursive: true, cidVersion: 1 } as const
-  for await (const output of client.versions.upload(name, openSources([source], walk), add, call))
-    cid = output.cid ?? cid
-  return cid ?? ''
+  return await rereading(async (isRepeat) => {
+    for await (const output of client.versions.upload(name, openSources([source], walk, { isRepeat }), add, call))
+      cid = output.cid ?? cid
+    return cid ?? ''
+  }, signal)
 }
 
 /** Sends what `base` lacks. Returns undefined if the version gets too few copies, because the base may be damaged. */
@@ -60,7 +63,7 @@ async function sendDifference(
   if (difference.base !== undefined) await compare(local, difference, { wants: 'blocks' })
   await using unused = new AsyncDisposableStack()
   unused.defer(() => difference.releaseParts())
-  const { cid, problems } = await send(context, difference, local, bar)
+  const { cid, problems } = await send(difference, local, bar)
   if (problems.length > 0 && base !== undefined) return undefined
   unused.move()
   return cid

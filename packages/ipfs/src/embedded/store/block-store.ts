@@ -380,7 +380,7 @@ export class BlockStore {
    * Only one sweep may run at a time.
    *
    * @param list - limits the deletion to these blocks. If it is a `WipeList`, every pack that still contains their
-   *   bytes is also rewritten.
+   *   bytes is also rewritten. `ALL_REMAINS` does that for all deleted blocks.
    */
   sweep(permit: DeletionPermit, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
     let checkCopies: (() => void) | undefined

@@ -121,11 +121,16 @@ export class Collector {
     }
   }
 
-  /** Runs a garbage collection, and yields the CID of each deleted block. */
-  async *collect(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<{ cid: string }> {
+  /**
+   * Runs a garbage collection, and yields the CID of each deleted block.
+   *
+   * @param wipesRemains - false if only space is needed. Whoever asks for a collection may need the bytes to be gone
+   */
+  async *collect(signal: AbortSignal, collectsUnknown = false, wipesRemains = true): AsyncGenerator<{ cid: string }> {
     this.#mayHaveGarbage = false
     try {
-      for await (const cid of this.#parts.garbage.collect(signal, collectsUnknown)) yield { cid: cid.toString() }
+      for await (const cid of this.#parts.garbage.collect(signal, collectsUnknown, wipesRemains))
+        yield { cid: cid.toString() }
       this.#bytesAfterCollection = this.#parts.repoStat().repoSizeBytes
       this.#collectFailure = undefined
     } catch (error) {
@@ -138,7 +143,7 @@ export class Collector {
     const { repoSizeBytes: bytesBefore, storageMaxBytes } = this.#parts.repoStat()
     let blocks = 0
     try {
-      for await (const _cid of this.collect(this.#stopping.signal)) blocks++
+      for await (const _cid of this.collect(this.#stopping.signal, false, false)) blocks++
       this.#parts.logger.info(
         { blocks, bytesBefore, bytes: this.#parts.repoStat().repoSizeBytes, storageMaxBytes },
         'collected garbage because the repository is nearly full'

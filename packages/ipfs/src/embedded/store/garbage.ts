@@ -38,6 +38,7 @@ import type { StoredPin } from './pin-store.ts'
 import { Scratch } from './scratch.ts'
 import { fingerprintOf, SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
+import { ALL_REMAINS } from './sweep.ts'
 import { WipeList } from './wipe-list.ts'
 
 /**
@@ -185,16 +186,17 @@ export class Garbage {
    * Deletes unneeded blocks and yields the CID of each. Collections run one at a time.
    *
    * @param collectsUnknown - see `DeletionGate.permit`
+   * @param wipesRemains - also rewrites the packs with little garbage, so that no bytes of deleted blocks remain
    * @throws the same errors as `DeletionGate.permit`
    */
-  async *collect(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<CID> {
+  async *collect(signal: AbortSignal, collectsUnknown = false, wipesRemains = false): AsyncGenerator<CID> {
     const done = await this.#one.acquire()
     try {
       signal.throwIfAborted()
       this.#activity.begin('blocks deleted')
       const { blocks } = this.#components
       for await (const multihash of this.#passes(
-        { collectsUnknown, delete: (permit) => blocks.sweep(permit, signal) },
+        { collectsUnknown, delete: (permit) => blocks.sweep(permit, signal, wipesRemains ? ALL_REMAINS : undefined) },
         signal
       )) {
         this.#activity.advance()

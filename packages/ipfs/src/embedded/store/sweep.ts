@@ -35,6 +35,9 @@ class PackSums {
 /** The set of blocks to which a sweep is limited. */
 export type SweptBlocks = Pick<WipeList, 'has'>
 
+/** Makes a sweep remove the bytes of all deleted blocks, also of those that earlier sweeps have left in their packs. */
+export const ALL_REMAINS = { has: () => true, isComplete: false } as const
+
 /** Deletes the blocks that the permit allows, and compacts the packs. See `BlockStore.sweep`. */
 export async function* sweep(store: SweptStore, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
   await store.commit()
@@ -63,6 +66,8 @@ export async function* sweep(store: SweptStore, signal: AbortSignal, list?: Swep
     }
   }
   const sizeOf = (pack: number): number => neededBytes.get(pack)
-  if (list instanceof WipeList) await wipePacks(store, list, sizeOf, firstNew, signal)
-  else await compactPacks(store, sizeOf, firstNew, signal)
+  if (list instanceof WipeList) return await wipePacks(store, list, sizeOf, firstNew, signal)
+  // The emptiest packs come first, because a full disk needs their space before the others can be rewritten.
+  await compactPacks(store, sizeOf, firstNew, signal)
+  if (list === ALL_REMAINS) await wipePacks(store, ALL_REMAINS, sizeOf, firstNew, signal)
 }

@@ -22,6 +22,8 @@ import { isSamePlace } from './pack-format.ts'
 import { listPack } from './pack-listing.ts'
 import type { WipeList } from './wipe-list.ts'
 
+type Wiped = Pick<WipeList, 'has' | 'isComplete'>
+
 const failure = (reason: string, cause?: unknown): IpfsRequestError => {
   const code = cause instanceof IpfsRequestError ? cause.code : 'failed'
   return new IpfsRequestError(`the blocks are not wiped everywhere: ${reason}`, code, { cause })
@@ -36,7 +38,7 @@ const failure = (reason: string, cause?: unknown): IpfsRequestError => {
  */
 export async function wipePacks(
   store: SweptStore,
-  list: WipeList,
+  list: Wiped,
   sizeOf: (pack: number) => number,
   firstNew: number,
   signal: AbortSignal
@@ -80,7 +82,7 @@ export async function wipePacks(
  */
 async function hasRemains(
   store: SweptStore,
-  wiped: WipeList,
+  wiped: Wiped,
   pack: number,
   neededBytes: number,
   turn: Turn
