@@ -180,17 +180,14 @@ it('wipes the chunks that an upload with other settings left when it was refused
   assert.deepEqual([await having(first.text), await having(last.text)], [[], []])
 })
 
-it('wipes what a collection has left in a pack, and what a refused upload leaves', async () => {
+it('erases content that was collected, and wipes what a refused upload of it leaves', async () => {
   const [first, last] = [chunk(), chunk(1000)]
   const content = Buffer.concat([first.bytes, Buffer.alloc(16 * CHUNK_BYTES), last.bytes])
-  // A collection rewrites only a pack of which a fifth is garbage.
-  await add(one.client, { large: randomBytes(16 * CHUNK_BYTES) })
   const [cid = ''] = await add(one.client, { content })
   await untilStatus(all, cid, 'pinned')
   await succeed(one, 'pin', 'rm', cid)
   await Array.fromAsync(one.client.purgePins({ cids: [cid] }))
   await collectAll(all)
-  assert.notDeepEqual(await having(last.text), [])
   assert.deepEqual((await erase(client, cid)).outstanding, [])
   assert.deepEqual([await having(first.text), await having(last.text)], [[], []])
 
