@@ -15,7 +15,7 @@ import { reportFailure } from './report-failure.ts'
 interface Selection {
   readonly datacenters: readonly string[]
   /** Says which datacenters `all` has left out, or may have left out. */
-  readonly warning?: string | undefined
+  readonly omission?: string | undefined
 }
 
 /**
@@ -32,15 +32,15 @@ async function allDatacenters(args: Arguments, io: Io): Promise<Selection> {
     if (servers.length === 0 && (await client.agent({ signal })).role === 'client') {
       // A client is not in the pool, but can ask a server of another datacenter. Its own datacenter is listed first.
       const other = known.slice(1).find(({ reachable }) => reachable)
-      if (other === undefined) return { datacenters, warning: `${doubt}, because this peer is a client. Ask a server` }
+      if (other === undefined) return { datacenters, omission: `${doubt}, because this peer is a client. Ask a server` }
       servers = await Array.fromAsync((await createContext(args, io, other.name)).client.members({ signal, wan: true }))
     }
     const stopped = [...new Set(servers.map(({ datacenter }) => datacenter)).difference(new Set(datacenters))].sort()
     if (stopped.length === 0) return { datacenters }
-    return { datacenters, warning: `--dc all skipped ${stopped.join(', ')}, whose servers are all stopped` }
+    return { datacenters, omission: `--dc all skipped ${stopped.join(', ')}, whose servers are all stopped` }
   } catch (error) {
     if (!(error instanceof ApiError || error instanceof TransportError)) throw error
-    return { datacenters, warning: `${doubt}: ${error.message}` }
+    return { datacenters, omission: `${doubt}: ${error.message}` }
   }
 }
 
@@ -55,15 +55,14 @@ async function datacentersOf(args: Arguments, io: Io): Promise<Selection> {
 /**
  * Runs the command in each datacenter that `--dc` names, and prints the results.
  *
- * @returns the exit code of the first datacenter that failed, or 0 if none failed. With `--strict`, a skipped
- *   datacenter counts as failed
+ * @returns the exit code of the first datacenter that failed, or else `incomplete` if one may have been skipped
  */
 export async function runInEach(name: string, command: Command, args: Arguments, io: Io): Promise<ExitCode> {
   if (command.inSeveralDatacenters !== true || args.flag('watch')) {
     const what = args.flag('watch') ? `"${name}" with --watch` : `"${name}"`
     throw new CtlError(`${what} works in one datacenter at a time, and --dc is ${args.text('dc')}`)
   }
-  const { datacenters, warning } = await datacentersOf(args, io)
+  const { datacenters, omission } = await datacentersOf(args, io)
   const json = args.text('encoding') === 'json'
   const runs = datacenters.map(async (datacenter) => {
     const output: string[] = []
@@ -90,9 +89,10 @@ export async function runInEach(name: string, command: Command, args: Arguments,
       json ? layoutJson(datacenter, output) : `${printable(datacenter)}:\n${indent(output.join(''), 2)}`
     )
   }
-  if (warning === undefined) return exitCode
-  await io.writeErr(`warning: ${printable(warning)}\n`)
-  return exitCode === exitCodes.ok && args.flag('strict') ? exitCodes.refused : exitCode
+  if (omission === undefined) return exitCode
+  const message = `${omission}. To use only some datacenters, name them: --dc ${datacenters.join(',')}`
+  const code = await reportFailure(new CtlError(message, { exitCode: exitCodes.incomplete }), io, json)
+  return exitCode === exitCodes.ok ? code : exitCode
 }
 
 const indent = (text: string, spaces: number): string => text.replaceAll(/^(?=.)/gm, ' '.repeat(spaces))

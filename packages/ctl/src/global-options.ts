@@ -66,11 +66,6 @@ const globals: Readonly<Record<string, GlobalOption>> = {
   version: { alias: ['v'], type: 'boolean', describe: 'Show the version of this program' }
 }
 
-/** The options of the commands that can run in several datacenters. Like `--dc`, they may stand before the command. */
-export const datacenterOptions: Readonly<Record<string, GlobalOption>> = {
-  strict: { type: 'boolean', describe: 'Exit with 2 if --dc all skips a datacenter' }
-}
-
 /**
  * Returns the definitions of the global options for yargs.
  *
@@ -94,9 +89,7 @@ export function suggestOption(words: readonly string[], options: Readonly<Record
 }
 
 function findGlobal(name: string): [string, GlobalOption] | undefined {
-  return Object.entries({ ...globals, ...datacenterOptions }).find(
-    ([long, { alias }]) => long === name || alias?.includes(name)
-  )
+  return Object.entries(globals).find(([long, { alias }]) => long === name || alias?.includes(name))
 }
 
 /**

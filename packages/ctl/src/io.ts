@@ -45,7 +45,7 @@ export const exitCodes = {
   /** The peer answered with an error. */
   refused: 2,
   unknownCommand: 3,
-  /** A backup or a restore is missing some pins or their content, or `sync` or `get` some files. */
+  /** The command has done and printed what it could, but a part is missing, such as a peer, a pin or a file. */
   incomplete: 4,
   /** A file of a backup is damaged. */
   damaged: 5,

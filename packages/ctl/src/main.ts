@@ -10,7 +10,7 @@ import { Arguments } from './arguments.ts'
 import type { Command, FoundCommand } from './command.ts'
 import { findCommand } from './command-table.ts'
 import { createContext } from './context.ts'
-import { datacenterOptions, expandLeadingFlags, globalOptions, programName } from './global-options.ts'
+import { expandLeadingFlags, globalOptions, programName } from './global-options.ts'
 import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'
 import { reportFailure } from './report-failure.ts'
 
@@ -62,9 +62,8 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
   if (found.type === 'group') return await printGroupHelp(found, io)
   const { name, describe, command } = found
   const operands = command.operands ?? { usage: '', min: 0, max: 0 }
-  const options = { ...command.options, ...(command.inSeveralDatacenters && datacenterOptions) }
   const args = await Arguments.parse([...flags, ...found.rest], {
-    options: { ...inGroup('Options:', options), ...globalOptions({ short: false }) },
+    options: { ...inGroup('Options:', command.options), ...globalOptions({ short: false }) },
     usage: `${programName} ${name} ${operands.usage}\n\n${describe}`,
     io
   })

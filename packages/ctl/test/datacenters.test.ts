@@ -93,17 +93,17 @@ b.dc2   10.2.0.1:9196  no       connection refused
   })
 })
 
-it('all names a stopped datacenter, and fails because of it only with --strict', async () => {
+it('all names a stopped datacenter, and exits with 4 after it has run in the others', async () => {
   const server = (datacenter: string, status: string) =>
     JSON.stringify({ id: peerA, name: `a.${datacenter}`, role: 'server', status, datacenter })
   const running = [server('dc1', 'alive'), server('dc2', 'alive'), server('dc2', 'left')]
   const pool = stream([...running, server('dc3', 'left')])
-  const skipped = /^warning: --dc all skipped dc3, whose servers are all stopped\n$/
-  for (const [members, warning, strictCode] of [
+  const skipped = /^error : --dc all skipped dc3, whose servers are all stopped. .* --dc dc1,dc2\n$/
+  for (const [members, error, exitCode] of [
     [stream(running), /^$/, 0],
-    [pool, skipped, 2],
-    [by({ '': stream([]), dc2: pool }), skipped, 2],
-    [by({ '': stream([]), dc2: refuse(403, 'not allowed') }), /cannot tell whether .*: not allowed/, 2]
+    [pool, skipped, 4],
+    [by({ '': stream([]), dc2: pool }), skipped, 4],
+    [by({ '': stream([]), dc2: refuse(403, 'not allowed') }), /cannot tell whether .*: not allowed/, 4]
   ] as const) {
     await using peer = await FakePeer.start({
       'GET /datacenters': stream(['dc1', 'dc2'].map((name) => `{"name":"${name}","reachable":true,"servers":1}`)),
@@ -111,12 +111,9 @@ it('all names a stopped datacenter, and fails because of it only with --strict',
       'GET /agent/members': members,
       [`POST /pins/ipfs/${cid}`]: pin
     })
-    for (const strict of [[], ['--strict']]) {
-      const { out, err, code } = await run(peer, ['--dc', 'all', ...strict, 'pin', 'add', '--no-status', cid])
-      assert.match(err, warning)
-      assert.match(out, /^dc1:\n.*\ndc2:\n.*\n$/)
-      assert.equal(code, strict.length > 0 ? strictCode : 0)
-    }
+    const { out, err, code } = await run(peer, ['--dc', 'all', 'pin', 'add', '--no-status', cid])
+    assert.match(err, error)
+    assert.match(out, /^dc1:\n.*\ndc2:\n.*\n$/)
+    assert.equal(code, exitCode)
   }
-  assert.match((await run(undefined, ['--strict', 'pin', 'ls'])).err, /Unknown argument: strict/)
 })

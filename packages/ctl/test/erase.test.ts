@@ -21,7 +21,7 @@ it('erases only after the answer yes', async () => {
     assert.match((await run(peer, ['erase', CID], { ask: async () => answer })).err, /nothing was erased/)
   assert.doesNotMatch(JSON.stringify(peer.requests), /erasures/)
   const { code, out } = await run(peer, ['erase', CID], { ask: async () => ' Y' })
-  assert.equal(code, 0)
+  assert.equal(code, 4)
   assert.match(out, /^Erased on 1 of 2 peers: a\nOutstanding: two: down\\x1b\[2J$/m)
   assert.deepEqual(JSON.parse((await run(peer, ['--enc=json', 'erase', CID, '--yes'])).out).outstanding, outstanding)
 })

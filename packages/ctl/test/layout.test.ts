@@ -295,10 +295,8 @@ serf_lan:
     }
     await using peer = await FakePeer.start({ 'POST /ipfs/gc': json(JSON.stringify(gc)) })
     const out = `alpha          \n  > CIDs:\n    - ${cid}\n    - ERROR: locked\nbeta            | ERROR: no answer\n  > CIDs:\n`
-    const err =
-      'warning: beta has not collected all garbage: no answer\nwarning: alpha has not collected all garbage: locked\n'
-    assertRun(await run(peer, ['ipfs', 'gc']), { out, err })
-    assertRun(await run(peer, ['ipfs', 'gc', '--strict']), { out, err, code: 2 })
+    const err = 'error : beta has not collected all garbage: no answer; alpha has not collected all garbage: locked\n'
+    assertRun(await run(peer, ['ipfs', 'gc']), { out, err, code: 4 })
   })
 
   it('never with the control characters of what somebody named', async () => {

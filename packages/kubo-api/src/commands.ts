@@ -88,8 +88,6 @@ export interface CommandParts {
   readonly peer: ClusterPeer
   readonly connector: IpfsConnector
   readonly logger?: Logger
-  /** Whether `dag/import` fails if the DAG of a root lacks blocks. @default false */
-  readonly refusesIncompleteDags?: boolean
   /**
    * Looks up one of the calling owner's pins, including pins that are pending or have failed, which `peer` hides. Set
    * only if the caller is an owner.

@@ -3,7 +3,7 @@
  * Used by `dag-commands.ts` and `kubo-commands.ts`.
  */
 
-import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
+import { BadRequestError, defaultAddOptions, describeShortfall, type Shortfall } from '@quorate/client/api'
 import { readUpload } from '@quorate/http'
 import { type CommandParts, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { FAST_PROVIDE, flag, noEffect, type Values } from './options.ts'
@@ -33,7 +33,7 @@ export function pinsRoots(given: Values<typeof DAG_IMPORT.options>): boolean {
 }
 
 export async function* importDag(
-  { peer, logger, refusesIncompleteDags = false }: CommandParts,
+  { peer }: CommandParts,
   { options: given, request, signal }: ProxyCall<Values<typeof DAG_IMPORT.options>>
 ): AsyncGenerator<object> {
   const noPin = !pinsRoots(given)
@@ -46,15 +46,19 @@ export async function* importDag(
   // As in Kubo, the CAR files in one request may be parts of the same DAG. Each root is therefore reported only once,
   // after it has been pinned.
   const roots = new Set<string | undefined>()
-  let gap: string | undefined
-  const onGap = (found: string): void => {
-    gap = found
+  let shortfall: Shortfall | undefined
+  for await (const output of peer.content.add(readUpload(request, signal), options, { signal, onBlock })) {
+    roots.add(output.cid)
+    shortfall = output.shortfall
   }
-  const call = { signal, onBlock, onGap, needsWholeDag: refusesIncompleteDags }
-  for await (const { cid } of peer.content.add(readUpload(request, signal), options, call)) roots.add(cid)
-  if (gap !== undefined) logger?.warn({ root: [...roots][0], roots: roots.size }, `dag import is incomplete: ${gap}`)
-  // `ipfs` fails if `PinErrorMsg` is set, which would break the upload of a DAG in several requests.
-  const outcome = { PinErrorMsg: '', ...(gap !== undefined && { Incomplete: gap }) }
-  if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, ...outcome } }
+  if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, PinErrorMsg: pinErrorOf(cid, shortfall) } }
   if (given.stats) yield { Stats: stats }
+}
+
+/** Returns the text with which `ipfs` fails for a root, or `''` if the root is pinned with enough copies. */
+function pinErrorOf(root: string | undefined, shortfall: Shortfall | undefined): string {
+  if (shortfall?.minimum !== undefined) return describeShortfall(shortfall)
+  // Tools that split a CAR file give the later parts an empty root, which lacks nothing.
+  if (shortfall?.lacksBlocks !== true || root === 'bafkqaaa') return ''
+  return `${shortfall.causes[0]}. The imported blocks are kept, so import the other parts`
 }

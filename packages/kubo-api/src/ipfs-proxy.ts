@@ -134,8 +134,7 @@ export function commandsOf(
   return { commands, choose }
 }
 
-export function createIpfsProxy(given: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
-  const parts = { ...given, refusesIncompleteDags: config.refuseIncompleteDags }
+export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
   const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)

@@ -59,10 +59,6 @@ export interface AddCall extends WarnOptions {
   readonly difference?: ContentDifference
   /** Called with the size of each uploaded block. It is not called for a sharded upload. */
   readonly onBlock?: (bytes: number) => void
-  /** Called with a description of what is missing, if the roots of a CAR upload are pinned without all their blocks. */
-  readonly onGap?: (gap: string) => void
-  /** Refuses a CAR upload, before anything is pinned, if this peer lacks a block below its roots. */
-  readonly needsWholeDag?: boolean
   /**
    * Replaces the default way of pinning the upload's root. The upload must then have exactly one root. `bytes` is the
    * measured size of the upload, and is given only for an owner's upload.

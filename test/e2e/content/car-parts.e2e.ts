@@ -1,6 +1,8 @@
 /** A DAG that comes in several CAR files, and CAR files with any number of roots. */
 
 import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { IpfsBlock } from '../../../packages/ipfs/src/connector.ts'
 import { parseCid } from '../../../packages/ipfs/src/dag/index.ts'
@@ -55,11 +57,7 @@ for (const hasKubo of [false, true])
       const root = node([middle, last])
       // Nothing leads from the root to this block before the last part.
       const lines = await call('dag/import?stats=true', archive([root.cid], [first]))
-      assert.match(
-        lines,
-        new RegExp(`"PinErrorMsg":"","Incomplete":"the DAG lacks block ${root.cid}.*"BlockCount":1,`, 's')
-      )
-      await until('the gap is logged', async () => peer.log.includes('dag import is incomplete'))
+      assert.match(lines, new RegExp(`"PinErrorMsg":"the DAG lacks block ${root.cid}.*"BlockCount":1,`, 's'))
       await peer.stop('SIGKILL')
       await peer.start().ready()
       assert.doesNotMatch(await call('repo/gc'), /Error/)
@@ -81,20 +79,22 @@ for (const hasKubo of [false, true])
       assert.doesNotMatch(await call('repo/gc'), /Error/)
       const lines = await call('dag/import', archive([cbor.cid, other.cid], [cbor]), archive([other.cid], [other]))
       assert.deepEqual(lines.match(/baf\w+/g), [cbor.cid, other.cid])
-      assert.doesNotMatch(lines, /Incomplete/)
+      assert.doesNotMatch(lines, /lacks/)
       await becomes(cbor.cid, 'pinned')
       if (!hasKubo) assert.equal((await peer.client.pin(`/ipld/${cbor.cid}/a`)).cid, target.cid)
     })
 
-    it('are refused by `dag import` if they lack blocks and the configuration says so', async () => {
-      await peer.stop()
-      await peer.start([], { CLUSTER_IPFSPROXY_REFUSEINCOMPLETEDAGS: 'true' }).ready()
+    it('that lack blocks make `quorate-ctl add` exit with 4, unless it has --partial', async () => {
       const leaf = randomBlock()
       const root = node([leaf])
-      const pins = await namesOfPins(peer)
-      await assert.rejects(call('dag/import', archive([root.cid], [root])), new RegExp(`lacks block ${leaf.cid}`))
-      assert.deepEqual(await namesOfPins(peer), pins)
-      await call('dag/import', archive([root.cid], [root]), archive([], [leaf]))
+      const file = join(peer.folder, 'part.car')
+      await writeFile(file, archive([root.cid], [root]))
+      const { code, stdout, stderr } = await peer.ctl('add', '-Q', '--format', 'car', file)
+      assert.deepEqual([code, stdout], [4, `${root.cid}\n`])
+      assert.match(stderr, new RegExp(`lacks block ${leaf.cid}.*--partial`))
+      const expected = await peer.ctl('add', '-Q', '--format', 'car', '--partial', '--wait', file)
+      assert.deepEqual([expected.code, expected.stderr], [0, ''])
+      assert.match(await call('dag/import', archive([root.cid], [leaf])), /"PinErrorMsg":""/)
       await becomes(root.cid, 'pinned')
     })
   })

@@ -89,7 +89,8 @@ it('erases a file on all peers, also on one that was down and had the only copy 
   assert.deepEqual([unconfirmed.code, await statusOf(one, cid)], [1, 200])
   assert.match(unconfirmed.stdout, new RegExp(`${cid} is needed by`))
   assert.match(unconfirmed.stderr, /Without a terminal, add --yes/)
-  const { stdout } = await succeed(one, 'erase', cid, '--yes', '--reason', 'notice 7')
+  const { code, stdout } = await one.ctl('erase', cid, '--yes', '--reason', 'notice 7')
+  assert.equal(code, 4)
   assert.match(stdout, /^Erased on 3 of 4 peers: client, peer1, peer2\nOutstanding: peer3: it does not answer/m)
   assert.deepEqual(await having(bad.text), ['peer3'])
 
@@ -399,7 +400,7 @@ it('stops if a protected pin could not be searched, also after it was given to a
   await assert.rejects(erase(client, cid), refusal(sharded))
   assert.ok(!(await Array.fromAsync(one.client.denials.list())).some((denial) => denial.cid === cid))
 
-  await succeed(one, 'erase', cid, '--yes', '--allow-unsearched')
+  assert.equal((await one.ctl('erase', cid, '--yes', '--allow-unsearched')).code, 4)
   // A repetition only shows the state.
   assert.equal((await erase(one, cid)).outstanding.length, 1)
   await one.client.unprotect(sharded)

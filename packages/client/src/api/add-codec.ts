@@ -12,7 +12,12 @@ const shortfall = {
   /** One sentence for each peer that lacks a copy, explaining why. If many peers lack one, only a few are listed. */
   causes: s.strings(),
   /** The pin's minimum number of copies. Present only if fewer copies than this are confirmed. */
-  minimum: s.optional(s.integer)
+  minimum: s.optional(s.integer),
+  /**
+   * Set if a CAR file lacks blocks of its DAG, so that no copy can be complete. `minimum` is then present only if the
+   * blocks that have arrived have too few copies.
+   */
+  lacksBlocks: s.optional(s.orUndefined(s.boolean))
 }
 /** Reports that uploaded content has fewer copies than it should. */
 export interface Shortfall extends s.Shape<typeof shortfall> {}

@@ -22,6 +22,7 @@ import {
   textListMap,
   texts
 } from '../field-types.ts'
+import { retiredProxyKeys } from './retired-keys.ts'
 
 /** Response headers that web pages of other origins may read, as in IPFS Cluster. */
 const exposedHeaders = ['Content-Type', 'X-Stream-Output', 'X-Chunked-Output', 'X-Content-Length']
@@ -202,11 +203,7 @@ export const ipfsproxyShape = {
     'The origins of web pages that may call the proxy from a browser (CORS), such as `https://app.example.org`. Entries that contain `*` are ignored. If the peer uses Kubo, Kubo also applies its own list of origins, from its setting `API.HTTPHeaders`.',
     { omit: true }
   ),
-  refuseIncompleteDags: boolean(
-    false,
-    'If true, `dag/import` fails and pins nothing if the DAG of a root lacks blocks. A DAG in several CAR files must then be sent in one request.',
-    { omit: true }
-  ),
+  ...retiredProxyKeys,
   reportedVersion: {
     ...text(
       '',

@@ -2,11 +2,16 @@
 
 import { z } from 'zod'
 import type { Field } from '../field.ts'
-import { duration } from '../field-types.ts'
+import { boolean, duration } from '../field-types.ts'
 
 /** The retired keys of `consensus.raft`. */
 export const retiredRaftKeys = {
   leaseMs: duration('0s', 'Each read asks a majority.', { zero: true, inert: true })
+} as const
+
+/** The retired keys of `api.ipfsproxy`. */
+export const retiredProxyKeys = {
+  refuseIncompleteDags: boolean(false, '`dag/import` always fails if a DAG lacks blocks.', { omit: true, inert: true })
 } as const
 
 /**

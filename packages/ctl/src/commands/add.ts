@@ -18,7 +18,7 @@ import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
-import { CtlError, errorMessage } from '../io.ts'
+import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
@@ -108,6 +108,8 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   const format = args.choice('format', ['unixfs', 'car'], 'unixfs')
   const wrapWithDirectory = args.flag('wrap-with-directory') || (args.operands.length > 1 && !args.has('to-files'))
   if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
+  if (args.flag('partial') && (format !== 'car' || args.flag('shard')))
+    throw new CtlError('option --partial needs --format car, and cannot be combined with --shard')
   return {
     ...readPinFlags(args),
     // Standard input and pipes have no name that would mean anything.
@@ -178,6 +180,7 @@ export const command: Command = {
     'wait-timeout': waitFlags['wait-timeout'] as object,
     'wrap-with-directory': { alias: 'w', type: 'boolean', describe: 'Wrap the added files in a directory' },
     format: { type: 'string', default: 'unixfs', describe: 'unixfs for files, or car for the blocks of a CAR file' },
+    partial: { type: 'boolean', describe: 'With --format car: expect that the file has only a part of its DAG' },
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files in directories' },
     ...excludeFlags,
     ...secretFlags,
@@ -272,6 +275,14 @@ export const command: Command = {
       bar?.clear()
     }
     if (root?.warning !== undefined) await context.warn(root.warning)
+    if (root?.shortfall?.lacksBlocks === true && root.shortfall.minimum === undefined) {
+      // There is nothing to wait for either, until another part completes the DAG.
+      if (args.flag('partial')) return
+      throw new CtlError(
+        `${root.shortfall.causes[0]}. The uploaded blocks are kept for 7 days. If the file is one of several parts, add --partial`,
+        { exitCode: exitCodes.incomplete }
+      )
+    }
     if (root?.shortfall !== undefined) {
       const advice = 'The content stays pinned, and the peers go on trying. See quorate-ctl doctor'
       await context.warn(`${printable(describeShortfall(root.shortfall))}. ${advice}`)

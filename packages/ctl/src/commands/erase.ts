@@ -102,8 +102,7 @@ function layoutReport(
     ...(names.length > 0 ? [`These names point to nothing until they are published again: ${names.join(', ')}`] : []),
     ...(follows.length > 0 ? [`These follows have lost their content: ${[...new Set(follows)].join(', ')}`] : []),
     `Erased on ${erasedAt.length} of ${counted(peers, 'peer')}${erasedAt.length > 0 ? ': ' : ''}${erasedAt.map(nameOf).sort().join(', ')}`,
-    ...outstanding.map(({ peer, peername, why }) => `Outstanding: ${peername || peer}: ${why}`),
-    ...(outstanding.length > 0 ? ['Run this command again to see the present state.'] : [])
+    ...outstanding.map(({ peer, peername, why }) => `Outstanding: ${peername || peer}: ${why}`)
   ]
     .map(printable)
     .join('\n')
@@ -184,5 +183,13 @@ export const command: Command = {
     await context.print(erasureReportCodec, whole, (report) => layoutReport(cids, report, (id) => names.get(id) || id))
     if (target.notes.length > 0)
       await context.warn('versions that the tree has not saved stay on the disks until you run: quorate-ctl ipfs gc')
+    if (whole.outstanding.length > 0)
+      throw new CtlError(
+        `the content may still be on ${counted(whole.outstanding.length, 'peer')}. Run this command again to see the present state`,
+        { exitCode: exitCodes.incomplete }
+      )
+    // Content that was gone already has no variants to find, so only the run that has removed it fails.
+    if (whole.variantsError !== undefined && whole.removed.length + (whole.files?.length ?? 0) > 0)
+      throw new CtlError('the same content may remain under other CIDs', { exitCode: exitCodes.incomplete })
   }
 }

@@ -2,7 +2,7 @@
 
 import { globalRepoGcCodec } from '@quorate/client'
 import type { CommandEntry } from '../command.ts'
-import { exitCodes, QuietExit } from '../io.ts'
+import { CtlError, exitCodes } from '../io.ts'
 import { layoutRepoGc } from '../layout.ts'
 
 /**
@@ -18,7 +18,6 @@ export const commands: readonly CommandEntry[] = [
     examples: ['ipfs gc'],
     options: {
       local: { type: 'boolean', describe: 'Only on this peer' },
-      strict: { type: 'boolean', describe: 'Exit with 2 if a peer refuses or fails' },
       'collect-unknown': {
         type: 'boolean',
         describe: 'With --local: also delete unpinned blocks from disks and packs of unknown origin'
@@ -36,8 +35,7 @@ export const commands: readonly CommandEntry[] = [
         const cause = error || keys.find((key) => key.error !== '')?.error
         return cause ? `${peername || id} has not collected all garbage: ${cause}` : []
       })
-      for (const failure of failures) await context.warn(failure)
-      if (failures.length > 0 && args.flag('strict')) throw new QuietExit(exitCodes.refused)
+      if (failures.length > 0) throw new CtlError(failures.join('; '), { exitCode: exitCodes.incomplete })
     }
   }
 ]

@@ -26,7 +26,7 @@ import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload, UploadPinOption
 import { notInKubo } from '../pins/holders.ts'
 import { resolvePath } from '../pins/requests/resolve-path.ts'
 import { PARTS_UNTIL } from '../state/pins/marks.ts'
-import { awaitingParts, CarBlocks, CarParts, hasRoot } from './upload/car-parts.ts'
+import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
 import { TopNames, withDefaultName } from './upload/default-name.ts'
 import type { ShardedUploads } from './upload/sharded-uploads.ts'
@@ -87,7 +87,6 @@ type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
 interface PinningOfUpload {
   /** The peers that the request itself prefers. The plan's options name the holders of an unsharded pin instead. */
   readonly preferred: readonly PeerIdString[]
-  readonly onGap: AddCall['onGap']
   readonly plan: CopyPlan
   readonly car: CarBlocks | undefined
   readonly mayLag: boolean
@@ -136,7 +135,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, onGap, needsWholeDag, pinRoot, handler, warn, difference, encoded, ...call }: AddCall
+    { onBlock: watch, pinRoot, handler, warn, difference, encoded, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -203,11 +202,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        const missing = needsWholeDag && car && (await this.#carParts.findMissing(rootsOf(upload), car, call))
-        if (missing) throw new InvalidPinError(`the DAG lacks block ${missing}, so nothing was pinned`)
         const pinning = {
           preferred: options.userAllocations,
-          onGap,
           car,
           mayLag,
           pinRoot,
@@ -320,7 +316,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     pinning: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
-    const { plan, onGap } = pinning
+    const { plan } = pinning
     const { pins, connector } = this.#parts
     const parts = this.#carParts
     let hasParts = (await parts.findGap(roots, blocks, call)) !== undefined
@@ -333,8 +329,10 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       // Look for the other parts only after this part is pinned. Otherwise two parts that are uploaded concurrently
       // could each miss the other, and neither upload would notice that the DAG is complete.
       const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
-      if (gap !== undefined && hasRoot(roots)) onGap?.(gap)
-      if (gap !== undefined) return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
+      if (gap !== undefined) {
+        const causes = [gap, ...(ofPart?.causes ?? [])]
+        return { ...ofPart, copies: 0, wanted: plan.holders.length, causes, lacksBlocks: true }
+      }
     }
     if (roots.length === 0) return undefined
     for (const root of roots) {

@@ -180,12 +180,12 @@ export class CarParts {
     kept?: MultihashSet
   ): Promise<string | undefined> {
     if (!hasRoot(roots) && blocks.size > 0) return 'the CAR file has no root'
-    const missing = await this.findMissing(roots, blocks, call, kept)
+    const missing = await this.#findMissing(roots, blocks, call, kept)
     return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
   }
 
   /** Returns a block below the roots that is not available, if there is one. The parameters are as in `findGap`. */
-  async findMissing(
+  async #findMissing(
     roots: readonly CidString[],
     blocks: CarBlocks,
     call: AbortOptions,
@@ -311,7 +311,7 @@ export class CarParts {
   }
 }
 
-export const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
+const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
 
 /**
  * Returns the options for pinning a root whose DAG is incomplete. Their metadata records the time until which further
