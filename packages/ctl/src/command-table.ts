@@ -6,6 +6,7 @@
  * therefore implemented in a separate file, which its entry loads on demand.
  */
 
+import { withStaleCheck } from './stale-reads.ts'
 import { type CommandEntry, type FoundCommand, lazy } from './command.ts'
 
 interface Subject {
@@ -123,7 +124,7 @@ export async function findCommand(words: readonly string[]): Promise<FoundComman
   const entry = (await entriesOf(row)).find(({ name }) => name === words.slice(0, 2).join(' ') || name === first)
   if (entry !== undefined) {
     const { name, describe } = entry
-    const command = 'load' in entry ? await entry.load() : entry
+    const command = withStaleCheck(name, 'load' in entry ? await entry.load() : entry)
     return { type: 'command', name, describe, command, rest: words.slice(name.split(' ').length) }
   }
   const isGroup = row !== node && 'group' in row && row.group === first

@@ -3,6 +3,7 @@
  * functions that print results.
  */
 
+import { ReadConfirmation } from './stale-reads.ts'
 import { printable } from '@quorate/base/printable'
 import {
   type Codec,
@@ -26,6 +27,7 @@ export interface Context {
   readonly peerUrl?: string | undefined
   /** Returns how many times the API client has had to wait because of the peer's rate limit. */
   readonly rateLimitWaits: () => number
+  readonly confirmation: ReadConfirmation
   readonly io: Io
   readonly json: boolean
   /** Whether pins, statuses and peers are printed as tables. Never true together with `json`. */
@@ -123,7 +125,7 @@ async function connect(
   datacenter: string,
   actsAsOwner: boolean,
   onRateLimit: () => void
-): Promise<Pick<Context, 'client' | 'peerUrl'>> {
+): Promise<Pick<Context, 'client' | 'peerUrl' | 'confirmation'>> {
   // A name that cannot be resolved stays in the list, and fails like an unreachable peer when a request gets to it.
   const unresolved = new Map<string, unknown>()
   const lookups = hostsOf(args, io).map((host) =>
@@ -149,9 +151,11 @@ async function connect(
   const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
   const link =
     args.has('proxy') || args.has('limit-rate') ? (await import('./link-options.ts')).readLinkOptions(args) : {}
+  const confirmation = new ReadConfirmation()
   try {
     const client = createClient({
       ...link,
+      wrapTransport: (send) => confirmation.wrap(link.wrapTransport?.(send) ?? send),
       ...(actsAsOwner && owner !== undefined && { owner }),
       ...(urls.length > 0 ? { baseUrl: urls } : { multiaddr: hosts }),
       ...(basicAuth === '' ? {} : { basicAuth }),
@@ -169,7 +173,7 @@ async function connect(
       startWaitMs: START_WAIT_MS,
       ...(datacenter === '' ? {} : { datacenter })
     })
-    return { client, peerUrl: hosts.length === 1 ? browserUrl(hosts[0]!, https) : undefined }
+    return { client, confirmation, peerUrl: hosts.length === 1 ? browserUrl(hosts[0]!, https) : undefined }
   } catch (error) {
     throw new CtlError(errorMessage(error), {
       doing: 'parsing --host',

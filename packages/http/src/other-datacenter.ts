@@ -7,7 +7,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { addToCount } from '@quorate/base'
-import { type AccessRole, ApiError, accessRoles } from '@quorate/client/api'
+import { type AccessRole, ApiError, accessRoles, confirmHeader } from '@quorate/client/api'
 import type { HttpDatacenters } from '@quorate/ports'
 import { takesFrames } from './api/framed-answer.ts'
 import { abortWithToken, refusalOr, senderOf, whileAdmitted } from './authenticate.ts'
@@ -22,7 +22,8 @@ const requestHeaders = [
   'if-none-match',
   'if-range',
   'last-event-id',
-  'te'
+  'te',
+  confirmHeader.toLowerCase()
 ]
 /**
  * The header that carries the caller's access role. Without it, the caller would get all the permissions of the

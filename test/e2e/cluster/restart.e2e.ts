@@ -199,7 +199,7 @@ describe('a peer that is restarted without a majority', () => {
       [a.apiPort, '/pins'],
       [a.apiPort, `/pins/${cid}`],
       [ports.pinning, `/pins/${cid}`],
-      [ports.proxy, '/api/v0/pin/ls', 'POST'],
+      [ports.proxy, '/api/v0/pin/ls?offline=true', 'POST'],
       [client.apiPort, `/allocations/${cid}`]
     ] as const
     const checks = reads.map(async ([port, path, method]) => {
@@ -211,6 +211,16 @@ describe('a peer that is restarted without a majority', () => {
     assert.equal(await (await ask(a.apiPort, `/ipfs/${cid}`)).text(), CONTENT)
     assert.equal(await (await ask(ports.gateway, `/ipfs/${cid}`)).text(), CONTENT)
     assert.equal(await (await ask(ports.proxy, `/api/v0/cat?arg=${cid}`, 'POST')).text(), CONTENT)
+  })
+
+  it('prints lists, but fails unless the caller accepts that they may be stale', async () => {
+    const lists = [a.ctl('pin', 'ls'), client.ctl('pin', 'ls'), a.ctl('status', cid), a.ctl('token', 'ls')]
+    const [accepted, proxied] = [a.ctl('pin', 'ls', '--stale'), ask(ports.proxy, '/api/v0/pin/ls', 'POST')]
+    for (const { code, stderr } of await Promise.all(lists)) assert.match(`${code} ${stderr}`, /^4 .*--stale/)
+    const { code, stdout } = await accepted
+    assert.match(stdout, new RegExp(cid))
+    assert.deepEqual([code, (await lists[0]!).stdout], [0, stdout])
+    assert.match(await (await proxied).text(), /no majority.*--offline/)
   })
 
   it('names the missing peers to writers and to a health check', async () => {

@@ -44,6 +44,12 @@ export const errorReasonHeader = 'X-Quorate-Reason'
 export const staleHeader = 'X-Quorate-Stale'
 
 /**
+ * If this header of a `GET` request is `true`, the peer first catches up with a majority. A response without
+ * {@link staleHeader} then has every change that was acknowledged before the request.
+ */
+export const confirmHeader = 'X-Quorate-Confirm'
+
+/**
  * The HTTP trailer that contains the error message if a streamed response fails after it has begun. It is empty on
  * success.
  */

@@ -35,8 +35,7 @@ export const command: Command = {
     const { client, signal } = context
     const [cid] = args.operands
     if (cid !== undefined) {
-      const { pin, stale } = await client.allocation(parseOption('CID', cid, parseCid), { signal })
-      if (stale) await context.warn('there is no quorum, so this pin may be outdated')
+      const { pin } = await client.allocation(parseOption('CID', cid, parseCid), { signal })
       return await printPin(context, pin)
     }
     const filter = args.parsed('filter', parsePinTypeFilter)

@@ -4,6 +4,7 @@
  * `agent/listeners/endpoints.ts`.
  */
 
+import { confirmReads } from './confirm-reads.ts'
 import type { Logger } from '@quorate/base'
 import { ApiError, blockFramesType, ndjsonType, RouteNotFoundError, staleHeader } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
@@ -185,6 +186,8 @@ function register(
       if (!request.raw.url?.includes('?')) done()
       else askOther(datacenters, request, reply).then((answered) => answered === undefined && done(), done)
     })
+
+  if (parts.pins !== undefined) confirmReads(app, parts.pins, stopping)
 
   if (config.ui) dashboardRoutes(app, parts)
   // Requests about the node itself, such as the stream of its log, use a separate `RouteServer`, so that they continue

@@ -21,7 +21,7 @@ import { repoGcJson } from '../repo-gc-json.ts'
 
 export interface PrivacyComponents {
   /** @default listings do not say whether content is private */
-  readonly pins?: Pick<Pins, 'mayReveal'>
+  readonly pins?: Pick<Pins, 'mayReveal' | 'refresh'>
 }
 
 export function ipfsRoutes(
