@@ -27,12 +27,12 @@ const paths = {
   ],
   proxy: [
     ...[
-      'pin/add?arg=*',
+      'pin/add?timeout=300ms&arg=*',
       'pin/rm?arg=*',
       'pin/ls?arg=*',
       'pin/ls?type=*&stream=*',
-      'pin/update?arg=*&arg=*',
-      'pin/add/*'
+      'pin/update?timeout=300ms&arg=*&arg=*',
+      'pin/add/*?timeout=300ms'
     ],
     ...['cat?arg=*&offset=*&length=*', 'ls?arg=*', 'refs?arg=*&recursive=*', 'block/get?arg=*', 'block/put?mhtype=*'],
     ...['add?chunker=*&hash=*', 'dag/export?arg=*', 'dag/import', 'resolve?arg=*', 'id', 'repo/stat', '*']

@@ -148,11 +148,13 @@ export const pinningRoutes: readonly Entry[] = [
 ]
 
 export const proxyRoutes: readonly Entry[] = [
-  ...same('proxyPins', 'pin/add', 'pin/rm', 'pin/update'),
+  ...same('proxyPins', 'pin/rm'),
+  better('pin/add', 'proxyPins', 'it waits for the content, as in Kubo'),
+  better('pin/update', 'proxyPins', 'it waits for the content, as in Kubo'),
   better(
     'pin/ls',
     'proxyPins',
-    'the list includes the name of each pin, and shows the type `direct` for pins that are not recursive'
+    'the list includes indirect pins and the name of each pin, and shows the type `direct` for pins that are not recursive'
   ),
   ...same('proxyAdd', 'add'),
   ...same('kubo', 'repo/stat', 'repo/gc'),

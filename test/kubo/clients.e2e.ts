@@ -146,6 +146,31 @@ describe('ipfs --api', { skip: withoutKubo }, () => {
     assert.deepEqual((await ipfs(`pin ls -q -t recursive ${cids.join(' ')}`)).split('\n').sort(), cids.sort())
   })
 
+  it('waits for the content of a pin, and lists the same pins as Kubo', async () => {
+    const own = (line: string, input = '') =>
+      run(outsideProgram('ipfs').command, line.split(' '), { env: kubo!.env, input })
+    const fails = async (line: string) => {
+      const { code, stdout, stderr } = await own(`--api ${address} --timeout 1500ms ${line}`)
+      assert.match(`${code} ${stdout}${stderr}`, /^1 (?!.*pinned ).*deadline exceeded/s)
+    }
+    const leaf = (await own('block put', 'arrives late')).stdout.trim()
+    const document = JSON.stringify([{ '/': leaf }])
+    const [root, old] = [await ipfs('dag put', document), await ipfs('add -Q', 'old')]
+    await Promise.all([`pin add ${old} ${leaf}`, `pin update ${old} ${leaf}`, `pin add --progress ${root}`].map(fails))
+    const roots = await ipfs('pin ls -q -t recursive')
+    assert.ok(roots.includes(old) && !roots.includes(leaf))
+
+    const waiting = ipfs(`pin add --progress --name late ${root}`)
+    await ipfs('block put', 'arrives late')
+    assert.equal(await waiting, `pinned ${root} recursively`)
+    await own('dag put', document)
+    await own(`pin add --name late ${root}`)
+    for (const line of ['pin ls', 'pin ls --type=all --stream --names', 'pin ls --type=indirect']) {
+      const ours = (await ipfs(line)).split('\n').filter((pin) => pin.startsWith(root) || pin.startsWith(leaf))
+      assert.deepEqual(ours.sort(), (await own(line)).stdout.trim().split('\n').sort())
+    }
+  })
+
   it('changes and reads the tree', async () => {
     await ipfs('files write -e -p /cli/a', 'alpha')
     await ipfs('add -Q --pin=false --stdin-name=b --to-files=/cli/', 'beta')

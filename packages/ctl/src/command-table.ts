@@ -6,8 +6,8 @@
  * therefore implemented in a separate file, which its entry loads on demand.
  */
 
-import { withStaleCheck } from './stale-reads.ts'
 import { type CommandEntry, type FoundCommand, lazy } from './command.ts'
+import { withStaleCheck } from './stale-reads.ts'
 
 interface Subject {
   /** The first word of the commands in this group, such as `pin`. */

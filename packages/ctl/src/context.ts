@@ -3,7 +3,6 @@
  * functions that print results.
  */
 
-import { ReadConfirmation } from './stale-reads.ts'
 import { printable } from '@quorate/base/printable'
 import {
   type Codec,
@@ -20,6 +19,7 @@ import {
 import { type Arguments, parseOption } from './arguments.ts'
 import { defaultHost, defaultPort } from './global-options.ts'
 import { CtlError, errorMessage, type Io } from './io.ts'
+import { ReadConfirmation } from './stale-reads.ts'
 
 export interface Context {
   readonly client: QuorateClient

@@ -196,13 +196,13 @@ describe('help', () => {
   })
 })
 
-describe('warnings', () => {
-  it('go to standard error', async () => {
+describe('a result that no majority confirms', () => {
+  it('is printed, and fails without --stale', async () => {
     await using peer = await FakePeer.start({
       [`GET /allocations/${cid}`]: (_, response) => void response.setHeader('X-Quorate-Stale', 'true').end(pinText())
     })
-    const { code, err } = await run(peer, ['pin', 'ls', cid])
-    assert.equal(code, 0)
-    assert.equal(err, 'warning: there is no quorum, so this pin may be outdated\n')
+    const { code, out, err } = await run(peer, ['pin', 'ls', cid])
+    assert.match(`${code} ${err}`, /^4 .*no majority.*--stale/)
+    assertRun(await run(peer, ['pin', 'ls', '--stale', cid]), { out })
   })
 })

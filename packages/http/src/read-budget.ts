@@ -327,6 +327,10 @@ export class ReadShare implements Allowance {
     if (change !== 0) this.#budget.change(this, change)
   }
 
+  advance(): void {
+    this.#silentWork = 0
+  }
+
   async turn(work: number, blockBytes = 0): Promise<void> {
     const nowMs = performance.now()
     this.waitedMs(nowMs)

@@ -9,7 +9,7 @@ import type { AccessRole, CidString } from '@quorate/client/api'
 import type { LimitRule } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Allowance, ReadGuard } from '@quorate/ipfs/dag'
-import type { ClusterPeer, OwnedPin } from '@quorate/ports'
+import type { ClusterPeer, OwnedPin, Pins } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { Options, Values } from './options.ts'
 
@@ -88,6 +88,10 @@ export interface CommandParts {
   readonly peer: ClusterPeer
   readonly connector: IpfsConnector
   readonly logger?: Logger
+  /** Says which CIDs may be passed on to Kubo, and whether the pinset is up to date. @default all, and it is */
+  readonly pins?: Pick<Pins, 'mayReveal' | 'refresh'>
+  /** The folder for temporary files. @default none, so long lists of CIDs stay in memory */
+  readonly scratchFolder?: string
   /**
    * Looks up one of the calling owner's pins, including pins that are pending or have failed, which `peer` hides. Set
    * only if the caller is an owner.

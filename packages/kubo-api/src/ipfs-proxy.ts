@@ -39,7 +39,7 @@ import {
   senderOf
 } from '@quorate/http'
 import { ReadGuard } from '@quorate/ipfs/dag'
-import type { AccessTokens, CurrentDenyList, Names, OwnNames, Pins } from '@quorate/ports'
+import type { AccessTokens, CurrentDenyList, Names, OwnNames } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { addCommands } from './add-command.ts'
 import { blockCommands } from './block-commands.ts'
@@ -81,8 +81,6 @@ export interface IpfsProxyComponents extends CommandParts, Gated {
    * refused if there is no Kubo.
    */
   readonly ownNames?: OwnNames
-  /** Says which CIDs may be passed on to Kubo. @default all */
-  readonly pins?: Pick<Pins, 'mayReveal'>
   readonly logger: Logger
   /** Returns the reason why the peer cannot answer requests about pins yet, or undefined if it is ready. */
   readonly notReady: () => string | undefined

@@ -11,10 +11,8 @@ import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { localBlock, parseCid, resolvePath } from '@quorate/ipfs/dag'
 import type { ClusterPeer, Names, OwnerClaims, OwnNames, PinsApi } from '@quorate/ports'
 import type { CommandParts } from './commands.ts'
+import { FIRST_PAUSE_MS, LONGEST_PAUSE_MS } from './pin-waiting.ts'
 import { absentBlock } from './reading.ts'
-
-/** The first and the longest interval at which a pending pin is polled. */
-const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [10, 500]
 
 interface Parts extends CommandParts {
   readonly hasKubo: boolean

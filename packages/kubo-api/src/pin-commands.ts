@@ -11,12 +11,12 @@ import { parseCid } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
 import { refuseProtected, updatingPin } from '@quorate/rules'
 import { type CommandParts, type Commands, command, FOR_PINNERS, type ProxyCall } from './commands.ts'
-import { FAST_PROVIDE, flag, noEffect, text } from './options.ts'
+import { FAST_PROVIDE, flag, text } from './options.ts'
+import { awaitCopies, awaitRoot, withProgress } from './pin-waiting.ts'
 import { absentBlock, blocksOf, ipfsPath, resolve } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
 
-/** `--progress` is ignored. Other peers fetch the content, so this peer has no progress to report. */
-const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect, ...FAST_PROVIDE }
+const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: flag(false), ...FAST_PROVIDE }
 const PIN_RM_OPTIONS = { 'recursive|r': flag(true) }
 const PIN_UPDATE_OPTIONS = { unpin: flag(true), ...FAST_PROVIDE }
 
@@ -29,7 +29,8 @@ export async function requireHeld(peer: ClusterPeer, cids: readonly CidString[],
     if (size === undefined) throw absentBlock(cid)
 }
 
-export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
+export function pinCommands(parts: CommandParts): Commands {
+  const { peer, connector, owned } = parts
   return {
     'pin/add': command({
       ...FOR_PINNERS,
@@ -49,16 +50,21 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
             throw new IpfsRequestError(`pin: ${cid} already pinned recursively`, 'bad-request')
           if (call.isOffline) await blocksOf(connector, call).read(parseCid(cid))
         }
-        const [pins, warnings]: [string[], string[]] = [[], []]
-        for (const cid of cids) {
-          const pin = await peer.pins.pinPath(
-            `/ipfs/${cid}`,
-            { ...defaultPinOptions, name: options.name, mode },
-            { signal, warn: (message) => warnings.push(message) }
-          )
-          pins.push(call.cidText(pin.cid))
+        async function pinAll() {
+          const [pins, warnings]: [string[], string[]] = [[], []]
+          for (const cid of cids) {
+            await awaitRoot(parts, cid, call)
+            const pin = await peer.pins.pinPath(
+              `/ipfs/${cid}`,
+              { ...defaultPinOptions, name: options.name, mode },
+              { signal, warn: (message) => warnings.push(message) }
+            )
+            pins.push(pin.cid)
+          }
+          for (const cid of pins) await awaitCopies(parts, cid, call)
+          return { Pins: pins.map(call.cidText), ...(warnings.length > 0 && { Warning: warnings.join('. ') }) }
         }
-        return { Pins: pins, ...(warnings.length > 0 && { Warning: warnings.join('. ') }) }
+        return options.progress ? withProgress(peer, mode === 'direct' ? [] : cids, pinAll, call) : await pinAll()
       }
     }),
     'pin/rm': command({
@@ -99,10 +105,13 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
           if (cid === old) return undefined
           if (call.options.unpin) refuseProtected(pin)
           if (call.isOffline) await requireHeld(peer, [cid], call)
+          // The successor of a private pin is private too, so no stranger may be asked for it.
+          if (pin.private !== true) await awaitRoot(parts, cid, call)
           const replaces = call.options.unpin ? old : undefined
           const options = { ...defaultPinOptions, pinUpdate: old }
           return (await withWarning((warn) => peer.pins.pin(cid, options, { signal, replaces, by, warn }))).warning
         })
+        await awaitCopies(parts, cid, call)
         return { Pins: [old, cid].map(call.cidText), ...(warning !== undefined && { Warning: warning }) }
       }
     })

@@ -3,11 +3,16 @@
  * contains only roots, so indirect pins are found by walking the DAGs in the members' blocks.
  */
 
-import { Deadline, errorMessage } from '@quorate/base'
-import { BadRequestError, type CidString, type Pin } from '@quorate/client/api'
+import {
+  type ApiError,
+  BadRequestError,
+  type CidString,
+  ConsensusUnavailableError,
+  type Pin
+} from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
-import { type Allowance, NodeSet, parseCid, unlimited } from '@quorate/ipfs/dag'
-import type { ClusterPeer } from '@quorate/ports'
+import { type Allowance, parseCid, unlimited } from '@quorate/ipfs/dag'
+import type { ClusterPeer, ReadConsistency } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import {
   type CommandParts,
@@ -21,25 +26,11 @@ import {
 import { flag, noEffect, text } from './options.ts'
 import { cidsAt, isWhole, pinOf } from './pin-commands.ts'
 import { absentBlock } from './reading.ts'
-import { SEEN_BYTES, walkMembers } from './walk-members.ts'
+import { isFromProgram } from './unknown-options.ts'
+import { CidSet, walkMembers } from './walk-members.ts'
 
 const TYPES = ['direct', 'indirect', 'recursive', 'all']
-/**
- * Limits on the scan for indirect pins when a request asks for all pin types. Such a request must still work with
- * millions of pins. The block limit is below the number of blocks that a request may read without sending anything (see
- * `http/src/read-budget.ts`).
- */
-const MAX_SCANNED_BLOCKS = 30_000
-const MAX_SCAN_MS = 5_000
 const MAX_BAD_NODES = 1_000
-/** Estimated memory of one CID string in a list. */
-const LISTED_BYTES = 128
-
-/**
- * The context of a scan over the pins. `onBlock` is called for each pin and each block, and can stop the scan by
- * throwing.
- */
-type Scan = Pick<RawCall, 'signal' | 'allowance' | 'guard'> & { readonly onBlock?: () => void }
 
 interface Listed {
   readonly cid: CidString
@@ -47,33 +38,33 @@ interface Listed {
   readonly name?: string
 }
 
-/**
- * If `type` and `names` are not given, the list is the same as in IPFS Cluster: it has only the roots, with their
- * names.
- */
 const PIN_LS_OPTIONS = {
-  'type|t': text(),
+  'type|t': text('all'),
   'quiet|q': noEffect,
   'name|n': text(''),
   'stream|s': flag(false),
-  names: flag(true)
+  names: flag()
 }
 const PIN_VERIFY_OPTIONS = { verbose: flag(false), 'quiet|q': flag(false) }
 
-export function pinListCommands({ peer, connector }: CommandParts): Commands {
+export function pinListCommands(parts: CommandParts): Commands {
+  const { peer, connector } = parts
   return {
     'pin/ls': command({
       ...FOR_READERS,
       args: ['ipfs-path?...'],
       options: PIN_LS_OPTIONS,
       async run(call) {
-        const { type, name: part, names, stream } = call.options
-        if (type !== undefined && !TYPES.includes(type))
+        // Programs get the names unasked, but `ipfs` would print them.
+        const { type, name: part, names = !isFromProgram(call.request), stream } = call.options
+        if (!TYPES.includes(type))
           throw new BadRequestError(`invalid type '${type.slice(0, 40)}', must be one of {${TYPES.join(', ')}}`)
+        const isStale = (await parts.pins?.refresh('default', { signal: call.signal })) === true && !call.isOffline
+        const cids = await cidsAt(connector, call)
+        // Without a majority, "is not pinned" could be wrong.
+        if (isStale && cids.length > 0) throw staleList()
         const listed =
-          call.args.length === 0
-            ? listAll(peer, call, type, part)
-            : await listNamed(peer, call, await cidsAt(connector, call), type ?? 'all')
+          cids.length === 0 ? listAll(parts, call, type, part, isStale) : await listNamed(parts, call, cids, type)
         const fields = ({ type: Type, name }: Listed) => ({ Type, Name: ((names || part !== '') && name) || undefined })
         if (stream)
           return (async function* () {
@@ -98,7 +89,7 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
         const { verbose, quiet } = call.options
         if (verbose && quiet)
           throw new BadRequestError('the --verbose and --quiet options can not be used at the same time')
-        for await (const root of recursiveRoots(peer, call)) {
+        for await (const root of recursiveRoots(peer, call, 'default')) {
           const bad = await badNodesOf(peer, root, call)
           if (bad.length > 0) yield { Cid: call.cidText(root), BadNodes: quiet ? undefined : bad }
           else if (verbose) yield { Cid: call.cidText(root), Ok: true }
@@ -110,70 +101,65 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
 
 const listedOf = ({ cid, mode, name }: Pin): Listed => ({ cid, type: mode, name })
 
-async function* recursiveRoots(peer: ClusterPeer, { signal, onBlock }: Scan): AsyncGenerator<CID> {
-  for await (const pin of peer.pins.allocations('default', { signal })) {
-    onBlock?.()
+const staleList = (): ApiError =>
+  new ConsensusUnavailableError(
+    'no majority of the servers has answered, so the list of pins may lack recent changes. To accept that, add --offline'
+  )
+
+async function* recursiveRoots(
+  peer: ClusterPeer,
+  { signal }: RawCall,
+  consistency: ReadConsistency
+): AsyncGenerator<CID> {
+  for await (const pin of peer.pins.allocations(consistency, { signal }))
     if (isWhole(pin) && pin.mode === 'recursive') yield parseCid(pin.cid)
+}
+
+/** Yields the pins of a type, and then fails if some may be missing. */
+async function* listAll(
+  parts: CommandParts,
+  call: ProxyCall,
+  type: string,
+  part: string,
+  isStale: boolean
+): AsyncGenerator<Listed> {
+  // Indirect pins have no names, so none of them can match a name filter.
+  const hasIndirect = part === '' && (type === 'indirect' || type === 'all')
+  using pinned = new CidSet(parts.scratchFolder, call.allowance)
+  for await (const pin of parts.peer.pins.allocations('local', { signal: call.signal })) {
+    if (!isWhole(pin)) continue
+    if (hasIndirect) pinned.add(parseCid(pin.cid))
+    if ((type === 'all' || type === pin.mode) && pin.name.includes(part)) yield listedOf(pin)
   }
+  if (hasIndirect)
+    for await (const { cid } of blocksBelowPins(parts, call))
+      if (!pinned.has(cid)) yield { cid: cid.toString(), type: 'indirect' }
+  if (isStale) throw staleList()
 }
 
 /**
- * Runs a scan within `MAX_SCAN_MS` and `MAX_SCANNED_BLOCKS`.
+ * Yields the blocks below the recursive pins. It skips what the peers have not fetched yet.
  *
- * @returns the reason why the scan ended early, or undefined if it completed
+ * @throws {IpfsRequestError} at the end, if a pin could not be read and one of its holders does not answer
  */
-async function scanBriefly(call: ProxyCall, scan: (limited: Scan) => Promise<void>): Promise<string | undefined> {
-  using deadline = new Deadline(MAX_SCAN_MS, call.signal)
-  let count = 0
-  const onBlock = (): void => {
-    if (++count > MAX_SCANNED_BLOCKS) throw new Error(`there are more than ${MAX_SCANNED_BLOCKS} pins and blocks`)
+async function* blocksBelowPins(
+  { peer, scratchFolder }: CommandParts,
+  call: ProxyCall
+): AsyncGenerator<{ readonly cid: CID; readonly root: CID }> {
+  using seen = new CidSet(scratchFolder, call.allowance)
+  using asked = new CidSet(scratchFolder, call.allowance)
+  let unread: CID | undefined
+  for await (const { cid, root, isAbsent } of walkMembers(peer, recursiveRoots(peer, call, 'local'), call, { seen })) {
+    call.allowance?.advance?.()
+    if (root !== undefined) yield { cid, root }
+    if (!isAbsent || call.isOffline || unread !== undefined || !asked.add(root ?? cid)) continue
+    const { peerMap } = await peer.pins.status(String(root ?? cid), { local: false }, { signal: call.signal })
+    if (Object.values(peerMap).some(({ status }) => status === 'cluster_error')) unread = root ?? cid
   }
-  try {
-    await scan({ ...call, signal: deadline.signal, onBlock })
-    return undefined
-  } catch (error) {
-    call.signal.throwIfAborted()
-    return errorMessage(deadline.signal.aborted ? deadline.signal.reason : error)
-  }
-}
-
-async function* listAll(
-  peer: ClusterPeer,
-  call: ProxyCall,
-  type: string | undefined,
-  part: string
-): AsyncGenerator<Listed> {
-  if (type !== 'indirect')
-    for await (const pin of peer.pins.allocations('default', { signal: call.signal }))
-      if (isWhole(pin) && (pin.mode === type || (type ?? 'all') === 'all') && pin.name.includes(part))
-        yield listedOf(pin)
-  // Indirect pins have no names, so none of them can match a name filter.
-  if (part !== '') return
-  if (type === 'indirect') yield* indirectPins(peer, call)
-  if (type !== 'all') return
-  const found: Listed[] = []
-  const reason = await scanBriefly(call, async (scan) => {
-    for await (const pin of indirectPins(peer, scan)) {
-      found.push(pin)
-      call.allowance?.hold(LISTED_BYTES)
-    }
-  })
-  if (reason === undefined) yield* found
-}
-
-/** Yields the blocks below the recursive pins, except for blocks that are pinned themselves. */
-async function* indirectPins(peer: ClusterPeer, scan: Scan): AsyncGenerator<Listed> {
-  const { signal, allowance = unlimited, onBlock } = scan
-  const pinned = new NodeSet()
-  for await (const pin of peer.pins.allocations('default', { signal })) {
-    onBlock?.()
-    if (isWhole(pin) && pinned.add(parseCid(pin.cid))) allowance.hold(SEEN_BYTES)
-  }
-  for await (const { cid, root } of walkMembers(peer, recursiveRoots(peer, { signal }), scan)) {
-    if (root === undefined) continue
-    onBlock?.()
-    if (!pinned.has(cid)) yield { cid: cid.toString(), type: 'indirect' }
-  }
+  if (unread !== undefined)
+    throw new IpfsRequestError(
+      `cannot list all blocks of ${unread}, because a peer that holds it does not answer. Use --type=recursive, or accept the gap with --offline`
+    )
 }
 
 /**
@@ -182,48 +168,43 @@ async function* indirectPins(peer: ClusterPeer, scan: Scan): AsyncGenerator<List
  * @throws {IpfsRequestError} if any of the CIDs has no pin of the requested type
  */
 async function listNamed(
-  peer: ClusterPeer,
+  parts: CommandParts,
   call: ProxyCall,
   cids: readonly CidString[],
   type: string
 ): Promise<Listed[]> {
   const listed = new Map<CidString, Listed>()
   // Programs match on the text "is not pinned".
-  const missing = (cid: CidString, more = '') =>
-    new IpfsRequestError(`path '${call.args[cids.indexOf(cid)]}' is not pinned${more}`, 'not-found')
+  const missing = (cid: CidString) =>
+    new IpfsRequestError(`path '${call.args[cids.indexOf(cid)]}' is not pinned`, 'not-found')
   const wanted: CidString[] = []
   for (const cid of new Set(cids)) {
-    const pin = await pinOf(peer, cid, call.signal)
+    const pin = await pinOf(parts.peer, cid, call.signal)
     if (pin !== undefined && (type === 'all' || type === pin.mode)) listed.set(cid, listedOf(pin))
     else if (type === 'all' || (type === 'indirect' && pin?.mode !== 'recursive')) wanted.push(cid)
     else throw missing(cid)
   }
-  const scan = async (limits: Scan): Promise<void> => {
-    for await (const [cid, root] of rootsAbove(peer, wanted, limits))
-      listed.set(cid, { cid, type: `indirect through ${call.cidText(root)}` })
-  }
-  const reason = wanted.length === 0 ? undefined : await (type === 'all' ? scanBriefly(call, scan) : scan(call))
+  for await (const [cid, root] of wanted.length === 0 ? [] : rootsAbove(parts, wanted, call))
+    listed.set(cid, { cid, type: `indirect through ${call.cidText(root)}` })
   const absent = wanted.find((cid) => !listed.has(cid))
   if (absent === undefined) return [...new Set(cids)].map((cid) => listed.get(cid)!)
-  throw missing(absent, reason ? ` itself. Use type=indirect to search all pins for it, because ${reason}` : '')
+  throw missing(absent)
 }
 
 /** Yields each of the given CIDs that is contained in a recursive pin, together with the root of that pin. */
 async function* rootsAbove(
-  peer: ClusterPeer,
+  parts: CommandParts,
   cids: readonly CidString[],
-  scan: Scan
+  call: ProxyCall
 ): AsyncGenerator<[CidString, CID]> {
   const keyOf = (cid: CID): string => cid.toV1().toString()
   const open = Map.groupBy(cids, (cid) => keyOf(parseCid(cid)))
   // First drop the CIDs whose block no member has, because no scan is needed for them. This is the common case, since
   // most programs ask about new content.
-  for await (const { cid, bytes } of peer.blocks.read('walk', cids.map(parseCid), scan.signal))
+  for await (const { cid, bytes } of parts.peer.blocks.read('walk', cids.map(parseCid), call.signal))
     if (bytes === undefined) open.delete(keyOf(cid))
   if (open.size === 0) return
-  for await (const { cid, root } of walkMembers(peer, recursiveRoots(peer, scan), scan)) {
-    if (root === undefined) continue
-    scan.onBlock?.()
+  for await (const { cid, root } of blocksBelowPins(parts, call)) {
     for (const found of open.get(keyOf(cid)) ?? []) yield [found, root]
     if (open.delete(keyOf(cid)) && open.size === 0) return
   }

@@ -30,6 +30,10 @@ const UNSET = /^(?:[^=]*=(?:false|0|)|format=cbor|input-enc=json)$/
 /** At most this many names are reported for one request, and ten times as many are logged while the peer runs. */
 const MAX_REPORTED = 10
 
+/** Whether the `ipfs` program has sent a request. */
+export const isFromProgram = ({ headers }: RawCall['request']): boolean =>
+  headers['user-agent']?.startsWith('go-ipfs-cmds/') === true
+
 /**
  * Returns a function that checks a request, and returns the headers to add to its response. That function throws a
  * `BadRequestError` if the `ipfs` program has sent an unknown option.
@@ -41,8 +45,7 @@ export function unknownOptions(logger: Logger) {
     const unknown = [...query].filter(
       ([name]) => !EVERYWHERE.has(name) && !own.includes(name) && !declared.clusterOptions?.test(name)
     )
-    const isFromProgram = request.headers['user-agent']?.startsWith('go-ipfs-cmds/') === true
-    const [refused] = (isFromProgram && unknown.find((pair) => !UNSET.test(pair.join('=')))) || []
+    const [refused] = (isFromProgram(request) && unknown.find((pair) => !UNSET.test(pair.join('=')))) || []
     if (refused !== undefined)
       throw new BadRequestError(
         `the option ${quoted(refused)} is not supported: this peer knows the options of Kubo ${KUBO_RELEASE}. Leave it out, or use that release of ipfs`

@@ -10,7 +10,7 @@ import { DAG_PB, RAW, UnixFsBlock } from '@quorate/ipfs/dag'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
-import { examplePin, fakePeer } from '../../service/test/api/rest/api-server.ts'
+import { examplePin, exampleStatus, fakePeer, peerA } from '../../service/test/api/rest/api-server.ts'
 import { testCid } from '../../service/test/state/fixtures.ts'
 import type { BytesAnswer, Declared, JsonAnswer, ProxyCall } from '../src/commands.ts'
 import { contentCommands } from '../src/content-commands.ts'
@@ -108,22 +108,35 @@ describe("the proxy's commands for pins", () => {
     await assert.rejects(text(`pin/add?arg=${leaf}&arg=${root}&recursive=False`), /already pinned recursively/)
     await assert.rejects(text(`pin/rm?arg=${root}&arg=${leaf}`), /not pinned or pinned indirectly/)
     await assert.rejects(text(`pin/rm?arg=${root}&r=false`), /is pinned recursively/)
-    assert.deepEqual(await listed(''), { [`${root}`]: 'recursive' })
+    assert.deepEqual(await listed('type=recursive'), { [`${root}`]: 'recursive' })
   })
 
-  it('lists indirect pins where a request asks for them', async () => {
+  it('lists indirect pins', async () => {
     await text(`pin/add?arg=${root}`)
     await text(`pin/add?arg=${inner}&recursive=False`)
     const indirect = { [`${leaf}`]: 'indirect', [`${dated}`]: 'indirect' }
     assert.deepEqual(await listed('type=indirect'), indirect)
     assert.deepEqual(await listed('type=all'), { ...indirect, [`${root}`]: 'recursive', [`${inner}`]: 'direct' })
+    assert.deepEqual(await listed(''), await listed('type=all'))
     assert.deepEqual(await listed(`arg=${leaf}`), { [`${leaf}`]: `indirect through ${root}` })
     await assert.rejects(listed(`arg=${broken}`), /is not pinned$/)
   })
 
-  it('says so if it has not searched all pins for a CID', async () => {
-    for (let at = 0; at <= 30_000; at++) pins.set(String(at), { ...examplePin, cid: testCid(0), mode: 'direct' })
-    await assert.rejects(listed(`arg=${leaf}`), /is not pinned itself\. Use type=indirect/)
+  it('lists and finds indirect pins among any number of blocks', async () => {
+    const links = Array.from({ length: 31_000 }, (_, at) => ({ Hash: CID.parse(testCid(at)) }))
+    const wide = await node([0x08, 2], [...links, { Hash: leaf }].reverse())
+    await text(`pin/add?arg=${wide}`)
+    assert.equal((await lines('pin/ls?s=1&type=all')).length, 31_002)
+    assert.deepEqual(await listed(`arg=${leaf}`), { [`${leaf}`]: `indirect through ${wide}` })
+  })
+
+  it('fails if it cannot traverse a pin whose holder is down', async (t) => {
+    await text(`pin/add?arg=${await folder({ lost: CID.createV1(DAG_PB, absent.multihash) })}`)
+    assert.equal(Object.keys(await listed('')).length, 2)
+    const peerMap = { [peerA]: { ...exampleStatus.peerMap[peerA]!, status: 'cluster_error' } }
+    t.mock.method(peer.pins, 'status', async () => ({ ...exampleStatus, peerMap }))
+    await assert.rejects(listed(''), /cannot list all blocks/)
+    assert.equal(Object.keys(await listed('offline=true')).length, 2)
   })
 
   it('verifies pins by their blocks', async () => {

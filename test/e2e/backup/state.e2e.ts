@@ -88,13 +88,13 @@ real.it('commands find a peer whose API --client-addr has moved, and never take 
 
 it('a running peer exports a replaced pin that waits for its successor', async (t) => {
   const port = await freePort()
-  const env = { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
+  const env = { CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
   const daemon = await Daemon.init({ name: 'replacing', env })
   t.after(() => cleanUp([daemon]))
   await daemon.start().ready()
   const [old, next] = [absentCid(), absentCid()]
   await daemon.client.pin(old)
-  await fetch(`http://127.0.0.1:${port}/api/v0/pin/update?arg=${old}&arg=${next}`, { method: 'POST' })
+  await fetch(`http://127.0.0.1:${port}/pins/${old}`, { method: 'POST', body: JSON.stringify({ cid: next }) })
   assert.deepEqual(await allocationsOf(daemon, 'linearizable'), new Set([next]))
   assert.deepEqual(await exported(daemon), new Set([old, next]))
 })

@@ -45,6 +45,16 @@ function proxy(command: string, file?: Uint8Array | string, token?: string) {
   return post(`http://127.0.0.1:${ports.proxy}/api/v0/${command}`, file === undefined ? undefined : form, token)
 }
 
+/** Replaces a pin by content that lacks blocks. The request waits for them, so the caller gives it up. */
+async function updateInVain(old: string, next: string): Promise<void> {
+  const leaving = new AbortController()
+  const url = `http://127.0.0.1:${ports.proxy}/api/v0/pin/update?arg=${old}&arg=${next}`
+  const request = assert.rejects(fetch(url, { method: 'POST', signal: leaving.signal }), { name: 'AbortError' })
+  await until(`${old} is replaced`, async () => (await holders(old)).includes('superseded'))
+  leaving.abort()
+  await request
+}
+
 const replace = (old: string, pin: object, token?: string) =>
   post(`http://127.0.0.1:${ports.pinning}/pins/${old}`, JSON.stringify(pin), token)
 
@@ -87,8 +97,9 @@ const isStored = async (bytes: Buffer): Promise<boolean> =>
   (await proxy(`block/stat?offline=true&arg=${rawCid(bytes)}`)).status === 200
 
 for (const [route, swap] of Object.entries({
-  'pin/update': (old: string, next: string) => proxy(`pin/update?arg=${old}&arg=${next}`),
-  'the Pinning Service API': (old: string, next: string) => replace(old, { cid: next })
+  'pin/update': updateInVain,
+  'the Pinning Service API': async (old: string, next: string) =>
+    assert.equal((await replace(old, { cid: next })).status, 202)
 })) {
   it(`keeps the old content until the new one is whole, with ${route}`, async () => {
     const [shared, dropped, late] = [block(), block(), block()]
@@ -97,7 +108,7 @@ for (const [route, swap] of Object.entries({
     const stopping = new AbortController()
     const events = admin.events({ types: ['state', 'pin', 'unpin'], signal: stopping.signal })
     await events.next()
-    assert.ok((await swap(old, next)).status < 300)
+    await swap(old, next)
     const told = [(await events.next()).value!.event, (await events.next()).value!.event]
     stopping.abort()
     assert.deepEqual([told[0].type, told[1]], ['pin', { type: 'unpin', cid: old, name: 'site' }])
@@ -133,8 +144,8 @@ it('lets the old content wait for the newest version, also after kill -9, and ke
   const kept = block()
   const old = await pinned([kept])
   const [second, third] = [await version([], [block()]), await version([], [block()])]
-  await proxy(`pin/update?arg=${old}&arg=${second}`)
-  await proxy(`pin/update?arg=${second}&arg=${third}`)
+  await updateInVain(old, second)
+  await updateInVain(second, third)
   for (const server of peers.slice(0, 2)) await server.stop('SIGKILL')
   await Promise.all(peers.slice(0, 2).map((server) => server.start().ready()))
   await until('the client has a server again', () => allocationsOf(client, 'linearizable').catch(() => undefined))
@@ -159,7 +170,7 @@ it('lets the old content wait for the newest version, also after kill -9, and ke
 it('takes a second update from a pin whose first replacement is waiting, or was cancelled', async () => {
   const old = await pinned([block()], { name: 'site' })
   const [wrong, right] = [await version([], [block()]), await version([block()])]
-  await proxy(`pin/update?arg=${old}&arg=${wrong}`)
+  await updateInVain(old, wrong)
   assert.equal((await proxy(`pin/update?arg=${old}&arg=${wrong}&offline=true`)).status, 500)
   assert.deepEqual(await holders(old), ['superseded'])
   assert.equal((await replace(old, { cid: wrong })).status, 202)
@@ -197,7 +208,7 @@ it('restores and erases a pin that waits for its successor', async () => {
   const secretBlock = block()
   const [restored, erased] = [await pinned([block()], { name: 'back' }), await pinned([secretBlock])]
   const next = await version([], [block()])
-  for (const old of [restored, erased]) await proxy(`pin/update?arg=${old}&arg=${next}`)
+  for (const old of [restored, erased]) await updateInVain(old, next)
   await admin.pin(restored, { mode: 'direct' })
   const [{ pin }, all, found] = await Promise.all([
     admin.allocation(restored),

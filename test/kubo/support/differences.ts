@@ -334,17 +334,9 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    reason: 'pin/ls without a type lists only roots, and an empty list has Keys, as in IPFS Cluster.',
-    example: ({ tree }) => request('pin/ls', [], {}, pin(tree)),
-    expect: ({ call }, kubo) => {
-      if (!isListing(call, kubo)) return undefined
-      const hasType = optionOf(call, 'type|t') !== undefined
-      return listing(
-        call,
-        listedIn(kubo).filter(({ Type }) => hasType || Type !== 'indirect'),
-        kubo.pins
-      )
-    }
+    reason: 'An empty list of pin/ls has Keys, as in IPFS Cluster.',
+    example: () => request('pin/ls', [], {}),
+    expect: ({ call }, kubo) => (isListing(call, kubo) ? listing(call, listedIn(kubo), kubo.pins) : undefined)
   },
   {
     reason: 'pin/ls names a CID once, also if the arguments repeat it.',

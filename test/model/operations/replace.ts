@@ -52,7 +52,7 @@ function checkInherited(entry: Entry, inherited: Claim | undefined, pin: Pin | u
   return claim
 }
 
-type Send = (world: World, old: string, cid: string, args: Args) => Promise<Answer>
+type Send = (world: World, old: string, cid: string, args: Args, query: string) => Promise<Answer>
 
 /**
  * With `partly`, the peers get the first block of the new version beforehand. With `chain`, the new version is replaced at once by yet another.
@@ -82,7 +82,11 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     const ofPin = privacyOfPin(world, entry, ALL, entry.claims.get('operator'))
     // The successor of a private pin may be private too.
     const privacy = ofPin === 'private' || inherited?.privacy === 'public' ? ofPin : undefined
-    const request = () => send(world, from.item.cid, entry.item.cid, args)
+    // The proxy waits for the copies. Where they may never come, the caller gives up, before or after the change.
+    const isSure =
+      isThere && !world.hadFault && args.amid === undefined && entry.pin.extent <= (inherited?.extent ?? NOTHING)
+    const mayGiveUp = send === routes.proxy && !isSure
+    const request = () => send(world, from.item.cid, entry.item.cid, args, mayGiveUp ? '&timeout=3s' : '')
     const { isOk, text } = await (world.deliver?.(request) ?? request())
     const after = await read()
     const what = `the swap of ${from.item.name} for ${entry.item.name}`
@@ -90,9 +94,9 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     const [old, pin] = after.map((claims) => claims.find(({ holder }) => holder === 'operators')?.pin)
     // A request that was sent again after a fault is refused if the first one has succeeded.
     const wasDone =
-      args.amid !== undefined &&
+      (args.amid !== undefined || mayGiveUp) &&
       !mustRefuse &&
-      old === undefined &&
+      (old === undefined || !endsOld) &&
       pin !== undefined &&
       !isDeepStrictEqual(after, before)
     if (!isOk && !wasDone) {
@@ -102,7 +106,11 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
       demandNow(isUnchanged, 'refused-but-changed', `${what} has changed claims, although its answer is ${text}`)
       const isPlainPin = ({ pin }: { pin: Pin }): boolean => pin.type === 'pin' && pin.mode === 'recursive'
       const mayRefuse =
-        mustRefuse || world.hadFault || !before.flat().every(isPlainPin) || lacksPeers(world, entry, inherited)
+        mustRefuse ||
+        mayGiveUp ||
+        world.hadFault ||
+        !before.flat().every(isPlainPin) ||
+        lacksPeers(world, entry, inherited)
       demandNow(mayRefuse || cluster.takers.length < cluster.peers.length, 'refused', `${what}: ${text}`)
       return true
     }
@@ -136,7 +144,7 @@ const peerAt = ({ cluster }: World, { at }: Args) => cluster.peer(at, cluster.ru
 
 export const replaceOperations: Operations = {
   replace: swapping(true, {
-    proxy: (world, old, cid, args) => peerAt(world, args).proxy(`pin/update?arg=${old}&arg=${cid}`),
+    proxy: (world, old, cid, args, query) => peerAt(world, args).proxy(`pin/update?arg=${old}&arg=${cid}${query}`),
     service: (world, old, cid, args) => peerAt(world, args).replaceRequest(old, { cid })
   }),
 
@@ -148,7 +156,8 @@ export const replaceOperations: Operations = {
           () => ({ isOk: true, text: '' }),
           (error: unknown) => ({ isOk: false, text: String(error) })
         ),
-    proxy: (world, old, cid, args) => peerAt(world, args).proxy(`pin/update?arg=${old}&arg=${cid}&unpin=false`),
+    proxy: (world, old, cid, args, query) =>
+      peerAt(world, args).proxy(`pin/update?arg=${old}&arg=${cid}&unpin=false${query}`),
     async ctl(world, old, cid, args) {
       const { code, stdout, stderr } = await peerAt(world, args).daemon.ctl('pin', 'update', '--no-status', old, cid)
       return { isOk: code === 0, text: stdout + stderr }

@@ -22,6 +22,11 @@ export interface Allowance {
    * @throws if the request must be aborted
    */
   turn(work: number, blockBytes?: number): Promise<void>
+  /**
+   * Reports progress that adds nothing to the response. Only a walk that visits each stored block once may call this,
+   * because it lifts the limit on work without output.
+   */
+  advance?(): void
 }
 
 /** The fixed cost of reading one block, in the unit of `Allowance.turn`. */

@@ -228,7 +228,8 @@ async function openForIpfsClients(
     const hasKubo = node.kind === 'ipfshttp'
     // Kubo's secret is sent only if the proxy forwards to the same Kubo that the connector uses.
     const kuboSecret = hasKubo && node.nodeMultiaddress === ipfsproxy.nodeMultiaddress ? node.nodeAuthSecret : ''
-    const proxy = createIpfsProxy({ ...current, logger, hasKubo, kuboSecret }, ipfsproxy)
+    const scratchFolder = init.config.folder
+    const proxy = createIpfsProxy({ ...current, logger, hasKubo, kuboSecret, scratchFolder }, ipfsproxy)
     proxy.fallbackAuditLog = fallbackAuditLog
     await serveOptional(proxy, 'api.ipfsproxy', logger, parts)
   }

@@ -4,7 +4,6 @@
  * `agent/listeners/endpoints.ts`.
  */
 
-import { confirmReads } from './confirm-reads.ts'
 import type { Logger } from '@quorate/base'
 import { ApiError, blockFramesType, ndjsonType, RouteNotFoundError, staleHeader } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
@@ -36,6 +35,7 @@ import type { AccessTokens, ClusterEvents, ClusterPeer, HttpAgent, HttpDatacente
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardLinks, dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { DASHBOARD_DATA_PATHS, dashboardDataRoutes } from '../dashboard/data-routes.ts'
+import { confirmReads } from './confirm-reads.ts'
 import { ContentReader, type ContentReaderComponents } from './content-reader.ts'
 import type { TicketComponents } from './download-ticket.ts'
 import { addRoute } from './routes/add.ts'

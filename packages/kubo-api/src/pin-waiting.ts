@@ -1,0 +1,98 @@
+/**
+ * Makes `pin/add` and `pin/update` wait for the content, because Kubo's clients take their success as proof that it is
+ * stored. An owner's pins wait in `limited-parts.ts` instead. Used by `pin-commands.ts`.
+ */
+
+import { Backoff, Deadline, pause, pauseOrThrow } from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import { IpfsRequestError } from '@quorate/ipfs'
+import { builtInBytes, parseCid } from '@quorate/ipfs/dag'
+import type { ClusterPeer } from '@quorate/ports'
+import type { CommandParts, ProxyCall } from './commands.ts'
+import { walkMembers } from './walk-members.ts'
+
+/** The first and the longest interval at which a pending pin is polled. */
+export const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [10, 500]
+/** How long this peer searches for a root alone. The holders may reach nodes that this peer does not reach. */
+const ROOT_SEARCH_MS = 60_000
+/** How long holders may fail before the request does. A restarting holder cannot be asked for a moment. */
+const FAILURE_MS = 10_000
+/** The pause between two counts of the blocks is this many times as long as the last count took. */
+const PAUSE_PER_COUNT = 10
+
+/**
+ * Waits until a member or the IPFS network has the first block of some content, for at most `ROOT_SEARCH_MS`. A request
+ * for content that nobody has, which its caller gives up, thus leaves no pin behind. Removing the pin afterwards would
+ * not be safe, because somebody else may have asked for it in the meantime.
+ */
+export async function awaitRoot(
+  { peer, connector, owned }: CommandParts,
+  cid: CidString,
+  call: ProxyCall
+): Promise<void> {
+  if (owned !== undefined || builtInBytes(parseCid(cid)) !== undefined) return
+  const isHeld = async (): Promise<boolean> => {
+    const [block] = await Array.fromAsync(peer.blocks.read('walk', [parseCid(cid)], call.signal))
+    return block?.bytes !== undefined
+  }
+  if (await isHeld()) return
+  // If the CID is pinned already, its holders are searching for it, and it may be private.
+  if ((await peer.pins.claims(cid, { signal: call.signal })).claims.length > 0) return
+  const ended = new AbortController()
+  using deadline = new Deadline(ROOT_SEARCH_MS, AbortSignal.any([call.signal, ended.signal]))
+  const { signal } = deadline
+  const end = (): void => ended.abort()
+  // If the search fails, the holders try it, and report their own errors.
+  connector.getBlock(cid, { signal }).then(end, end)
+  try {
+    while ((await pause(LONGEST_PAUSE_MS, signal)) && !(await isHeld()));
+  } finally {
+    end()
+  }
+  call.signal.throwIfAborted()
+}
+
+/**
+ * Waits until a pin has its minimum number of copies.
+ *
+ * @throws {IpfsRequestError} if too many holders have failed
+ */
+export async function awaitCopies({ peer, owned }: CommandParts, cid: CidString, { signal }: ProxyCall): Promise<void> {
+  if (owned !== undefined) return
+  const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
+  for (let isFirst = true, hopefulAtMs = performance.now(); ; isFirst = false) {
+    const verdict = await peer.copiesOf(cid, { signal })
+    if (verdict.type === 'reached') return
+    if (verdict.type === 'waiting') hopefulAtMs = performance.now()
+    // An error of an earlier request must not fail this one.
+    else if (isFirst) await peer.pins.recover(cid, { local: false }, { signal })
+    else if (performance.now() > hopefulAtMs + FAILURE_MS)
+      throw new IpfsRequestError(`pin: ${verdict.reason}. See quorate-ctl status ${cid}`)
+    await pauseOrThrow(backoff.next(), signal)
+  }
+}
+
+/** Yields how many blocks of the DAGs the members know of, until `pinning` ends, and then its result. */
+export async function* withProgress(
+  peer: ClusterPeer,
+  cids: readonly CidString[],
+  pinning: () => Promise<object>,
+  call: ProxyCall
+): AsyncGenerator<object> {
+  const ended = new AbortController()
+  const end = (): void => ended.abort()
+  const result = pinning()
+  result.then(end, end)
+  for (let pauseMs = LONGEST_PAUSE_MS; await pause(pauseMs, ended.signal); ) {
+    const startMs = performance.now()
+    let count = 0
+    for await (const { isAbsent } of walkMembers(peer, cids.map(parseCid), call)) {
+      if (ended.signal.aborted) return yield await result
+      call.allowance?.advance?.()
+      if (!isAbsent) count++
+    }
+    pauseMs = Math.max(LONGEST_PAUSE_MS, PAUSE_PER_COUNT * (performance.now() - startMs))
+    yield { Progress: count }
+  }
+  yield await result
+}
