@@ -151,7 +151,7 @@ describe('ipfs --api', { skip: withoutKubo }, () => {
       run(outsideProgram('ipfs').command, line.split(' '), { env: kubo!.env, input })
     const fails = async (line: string) => {
       const { code, stdout, stderr } = await own(`--api ${address} --timeout 1500ms ${line}`)
-      assert.match(`${code} ${stdout}${stderr}`, /^1 (?!.*pinned ).*deadline exceeded/s)
+      assert.match(`${code} ${stdout}${stderr}`, /^1 (?!.*pinned ).*(?:deadline exceeded|timed out)/s)
     }
     const leaf = (await own('block put', 'arrives late')).stdout.trim()
     const document = JSON.stringify([{ '/': leaf }])

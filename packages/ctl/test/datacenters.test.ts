@@ -39,6 +39,7 @@ dc3:
 it('all means those that the peer knows, and each result names its datacenter in JSON too', async () => {
   const known = ['dc1', 'dc2'].map((name) => `{"name":"${name}","reachable":true,"servers":1}`)
   await using peer = await FakePeer.start({
+    'GET /agent/members': stream([JSON.stringify({ id: peerA, role: 'server', status: 'alive', datacenter: 'dc1' })]),
     'GET /datacenters': stream(known),
     [`DELETE /pins/ipfs/${cid}`]: by({ dc1: pin, dc2: pin })
   })

@@ -76,8 +76,8 @@ it(`mirrors and clients of ${LAST_RELEASE} keep following and lose nothing while
 
   await untilConnected()
   await assertFollowed()
-  const proxyPort = await freePort()
-  await upgrade(source, [], { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxyPort}` })
+  const pinningPort = await freePort()
+  await upgrade(source, [], { CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${pinningPort}` })
   await makeLeader(source, dc1.servers)
   await upgrade(dc1.servers[1]!)
   const copies = await copiesOfFiles()
@@ -96,9 +96,9 @@ it(`mirrors and clients of ${LAST_RELEASE} keep following and lose nothing while
   files.push(old)
   const next = randomBytes(1_000)
   const nextCid = CID.createV1(raw.code, await sha256.digest(next)).toString()
-  const url = `http://127.0.0.1:${proxyPort}/api/v0/pin/update?arg=${old.cid}&arg=${nextCid}`
-  const updated = await fetch(url, { method: 'POST' })
-  assert.equal(updated.status, 200, await updated.text())
+  const url = `http://127.0.0.1:${pinningPort}/pins/${old.cid}`
+  const updated = await fetch(url, { method: 'POST', body: JSON.stringify({ cid: nextCid }) })
+  assert.equal(updated.status, 202, await updated.text())
   await assertNothingLost()
   // After a restart, both compare all pins. One server of the mirror goes back for this, so that the old release leads.
   await Promise.all(followers.map((peer) => peer.stop()))
