@@ -82,6 +82,14 @@ describe('a migration into a private cluster', () => {
     const second = await migrate(['kubo', `http://127.0.0.1:${api.split('/').at(-1)}`, '--yes'], env)
     assert.match(second.stdout, /1 are new.*4 are complete.*Done: the cluster has all 5/s, second.stderr)
     assert.deepEqual([second.code, (await pinsOf()).get(whole)], [0, pins.get(whole)])
+
+    await kubo.ipfs('--api-auth=of-owner', 'files', 'mkdir', '/notes')
+    await kubo.ipfs('--api-auth=of-owner', 'key', 'gen', 'site')
+    const asOwner = { KUBO_API_AUTH: 'of-owner' }
+    const partly = await migrate(['kubo', api], asOwner)
+    assert.match(partly.stdout, /files have no pin.*IPNS keys \(1\).*Keep the source/s, partly.stderr)
+    assert.equal(partly.code, 2)
+    assert.equal((await migrate(['kubo', api, '--skip-files', '--skip-names'], asOwner)).code, 0)
     await kubo.remove()
     assert.ok((await contentOf(`${whole}/file`)).equals(video))
     assert.equal(String(await contentOf(`${known}/file`)), 'known')

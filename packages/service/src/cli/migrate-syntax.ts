@@ -119,6 +119,8 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
       (command) =>
         withCopyOptions(command)
           .positional('address', { type: 'string', describe: 'host:port, URL or multiaddress of its RPC API' })
+          .option('skip-names', flag('leave the keys and names of Kubo behind'))
+          .option('skip-files', flag('leave the mutable files of Kubo behind'))
           .option('api-auth-file', text('file with an AuthSecret of its API.Authorizations [default: $KUBO_API_AUTH]')),
       async (parsed) => exit(await (await copyPins()).runMigrateKubo(parsed, io))
     )

@@ -1,6 +1,6 @@
 /**
  * Implements `quorate-service migrate kubo` and `migrate pinning-service`. The exit code is 0 if the cluster has all
- * pins with their content, 2 if some are missing, and 1 if the command stopped early.
+ * pins with their content, 2 if something is missing, and 1 if the command stopped early.
  */
 
 import { errorMessage } from '@quorate/base'
@@ -29,7 +29,10 @@ const EXIT_CODES = { done: 0, declined: 1, incomplete: 2 } as const
 
 export async function runMigrateKubo(parsed: Parsed, io: CommandIo): Promise<number> {
   const secret = await readSecret(parsed, 'api-auth-file', io.env.KUBO_API_AUTH)
-  using source = kuboSource(String(parsed.address), secret)
+  using source = kuboSource(String(parsed.address), secret, {
+    files: parsed['skip-files'] === true,
+    names: parsed['skip-names'] === true
+  })
   return await migrate(source, parsed, io)
 }
 

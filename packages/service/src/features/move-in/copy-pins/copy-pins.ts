@@ -30,7 +30,10 @@ export interface CopyPinsInit {
   readonly showProgress: (line: string) => void
 }
 
-/** The result of a run. `incomplete` means that some pins failed, lack their content, or could not be listed. */
+/**
+ * The result of a run. `incomplete` means that some pins failed, lack their content, or could not be listed,
+ * or that the source has something else that would be lost.
+ */
 export type CopyOutcome = 'done' | 'declined' | 'incomplete'
 
 /** Runs the whole copy. @throws if the source or the cluster cannot be used at all */
@@ -84,7 +87,10 @@ class CopyRun implements Disposable {
     if (length > 0) await print(`Pins that ${dryRun ? 'cannot be taken' : 'have failed or still lack their content'}:`)
     for (const line of this.#problems) await print(`  ${line}`)
     for (const gap of this.#gaps) await print(`The list is incomplete: ${gap}.`)
-    const isComplete = length + this.#gaps.length === 0
+    // A member's Kubo stays in use, and `migrate leave-kubo` takes the rest of it.
+    const left = member === undefined ? ((await this.#source.leftBehind?.(this.#call)) ?? []) : []
+    for (const line of left) await print(line)
+    const isComplete = length + this.#gaps.length + left.length === 0
     if (dryRun) await print('Nothing was changed.')
     else if (isComplete) await print(`Done: the cluster has all ${total} pins, with their content.`)
     else

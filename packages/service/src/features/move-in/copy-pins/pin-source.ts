@@ -24,6 +24,8 @@ export interface PinSource extends Disposable {
   ipfsId?(options: AbortOptions): Promise<string | undefined>
   /** Called after a pin has failed. @throws if the cause would make all other pins fail too */
   checkAfter?(error: unknown, options: AbortOptions): Promise<void>
+  /** Describes what else would be lost with the source although all pins are copied, each with what to do about it. */
+  leftBehind?(options: AbortOptions): Promise<readonly string[]>
   /** Returns additional lines for the plan. Called after the pins have been listed. */
   notes(): readonly string[]
 }
