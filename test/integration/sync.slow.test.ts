@@ -28,6 +28,7 @@ import { CID } from 'multiformats/cid'
 import { isRestoredTime, setAttributes } from '../../packages/ctl/src/content/attributes.ts'
 import type { Io } from '../../packages/ctl/src/io.ts'
 import { isSettled } from '../../packages/ctl/src/local-file.ts'
+import { jobOf } from '../../packages/ctl/src/sync/job.ts'
 import { type SyncRequest, syncFolder } from '../../packages/ctl/src/sync/sync-folder.ts'
 import { Difference } from '../../packages/service/src/content/upload/difference.ts'
 import { until } from '../e2e/support/daemon.ts'
@@ -73,6 +74,9 @@ class Destination {
   maxRequestBytes = Infinity
   /** A new cluster has no ID for its tree at first. */
   tree: string | undefined = 'tree'
+  /** False below the feature level for that. */
+  recordsJobs = true
+  lastSync: { readonly job: string; readonly cid: string } | undefined
   ask: Io['ask']
   readonly folder = fs.mkdtempSync(join(scratch, 'case-'))
   readonly source = join(this.folder, 'source')
@@ -136,6 +140,7 @@ class Destination {
       base: async (_path: string, parts: readonly string[]) => ({
         ...(this.root && { cid: this.root }),
         ...(this.tree && { tree: this.tree }),
+        ...(this.lastSync && { lastSync: { job: this.lastSync.job, isUnchanged: this.lastSync.cid === this.root } }),
         keepMs: 0,
         parts: this.parts.filter((part) => parts.includes(part))
       }),
@@ -150,6 +155,8 @@ class Destination {
         await this.beforeStoring()
         const { root, parts } = await this.store(checked(target), frames)
         await this.beforeSwitch()
+        const job = this.recordsJobs && 'job' in target && target.job
+        if (job && (root !== this.root || root !== this.lastSync?.cid)) this.lastSync = { job, cid: root }
         this.root = root
         this.parts = this.parts.filter((part) => !parts.includes(part))
         this.blocks = this.reachable([root, ...this.parts])
@@ -161,7 +168,8 @@ class Destination {
     this.read = []
     const io = { ask: this.ask, env: { XDG_CACHE_HOME: cache } } as unknown as Io
     const context = { client: { differences }, io, signal, warn: async (text: string) => void this.warnings.push(text) }
-    return syncFolder(context, { source: this.source, path: '/mirror', options: SMALL, tree: [], ...request })
+    const job = `host ${cache}`
+    return syncFolder(context, { source: this.source, path: '/mirror', options: SMALL, tree: [], job, ...request })
   }
 }
 
@@ -233,7 +241,7 @@ describe('sync', () => {
         if (round % 5 === 0) await peer.settle()
         const before = peer.blocks
         const had = new Set(before.keys())
-        const { cid } = await peer.sync({ options, partBytes: pick([8192, 1e9]) })
+        const { cid } = await peer.sync({ options, partBytes: pick([8192, 1e9]), maxDelete: 1000 })
         assert.equal(cid, await added(peer.source, options), `round ${round}`)
         assert.deepEqual([peer.root, peer.parts], [cid, []])
         // A small block that also exists in an unchanged folder, such as an empty file, may be sent again.
@@ -437,16 +445,22 @@ describe('sync', () => {
       assert.equal(peer.root, await added(peer.source))
     })
 
-  it('asks before it deletes more than half, and obeys a limit on deletions', async () => {
+  it('deletes more than half only after a yes, or within an explicit limit', async () => {
     const peer = await synced()
     const { root } = peer
     for (const name of ['folder0', 'folder1']) fs.rmSync(join(peer.source, name), { recursive: true })
-    await assert.rejects(peer.sync({ maxDelete: 39, force: true }), /would delete 40 files/)
+    const half = /delete 40 of 61 files .* Nothing was changed\. .*--max-delete 40$/
+    for (const more of [{}, {}, { overwriteConflicts: true, allowEmpty: true }])
+      await assert.rejects(peer.sync(more), half)
+    assert.match(String((await peer.sync({ dryRun: true })).refusal), half)
     peer.ask = async (question) => (question.includes('40 of 61 files') ? 'no' : 'yes')
+    await assert.rejects(peer.sync({ maxDelete: 39, force: true }), /would delete 40 files/)
     await assert.rejects(peer.sync(), /nothing was changed/)
     assert.equal(peer.root, root)
-    peer.ask = async () => 'y'
     assert.equal((await peer.sync({ maxDelete: 40 })).deleted, 40)
+    fs.rmSync(join(peer.source, 'folder2'), { recursive: true })
+    peer.ask = async () => 'y'
+    assert.equal((await peer.sync()).deleted, 20)
   })
 
   it('refuses secrets in a public tree', async () => {
@@ -463,12 +477,17 @@ describe('sync', () => {
     fs.rmSync(peer.source, { recursive: true })
     await assert.rejects(peer.sync(), /cannot read ".*source": ENOENT/)
     fs.mkdirSync(peer.source)
-    await assert.rejects(peer.sync(), /is empty.*--force/)
+    await assert.rejects(peer.sync(), /is empty.*--allow-empty/)
     fs.mkdirSync(join(peer.source, 'lost+found'))
-    await assert.rejects(peer.sync(), /is empty.*--force/)
+    await assert.rejects(peer.sync(), /is empty.*--allow-empty/)
     fs.rmdirSync(join(peer.source, 'lost+found'))
+    await assert.rejects(peer.sync({ maxDelete: 61 }), /--allow-empty/)
+    await assert.rejects(peer.sync({ allowEmpty: true }), /--max-delete 61/)
     assert.equal(peer.root, root)
-    assert.equal((await peer.sync({ force: true })).cid, 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
+    assert.equal(
+      (await peer.sync({ allowEmpty: true, maxDelete: 61 })).cid,
+      'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+    )
   })
 })
 
@@ -486,7 +505,7 @@ describe('sync from several machines and folders', () => {
     return { peer, other, theirs }
   }
 
-  it('names exactly the changes of others that a run would undo, and refuses, asks or warns', async () => {
+  it('names exactly the changes of others that a run would undo, and refuses or asks', async () => {
     const { peer, other, theirs } = await laptops()
     for (const name of ['a', 'both', 'excluded', 'sub/new']) other.write(name, 'theirs')
     fs.rmSync(join(other.source, 'b'))
@@ -495,15 +514,16 @@ describe('sync from several machines and folders', () => {
     peer.write('both', 'theirs')
     fs.rmSync(join(peer.source, 'sub/d'))
     const [{ root }, excludes] = [peer, (path: string) => path === 'excluded']
-    const named = /somebody else has changed \/mirror .* 3 files: a, b, sub\/new/
+    const named = /somebody else has changed \/mirror.* 3 files: a, b, sub\/new/
     for (const force of [false, true, false]) await assert.rejects(peer.sync({ ...strict, excludes, force }), named)
-    const dry = await peer.sync({ ...strict, excludes, dryRun: true })
+    for (const more of [{}, {}, { maxDelete: 9 }]) await assert.rejects(peer.sync({ excludes, ...more }), named)
+    const dry = await peer.sync({ excludes, dryRun: true })
     assert.deepEqual([dry.conflicts, named.test(String(dry.refusal))], [['a', 'b', 'sub/new'], true])
     peer.ask = async () => 'n'
     await assert.rejects(peer.sync({ excludes }), /nothing was changed/)
     assert.equal(peer.root, root)
     Object.assign(peer, { ask: undefined, warnings: [] })
-    await peer.sync({ excludes })
+    await peer.sync({ excludes, overwriteConflicts: true })
     assert.match(peer.warnings.join(), named)
     peer.write('a', 'again')
     await peer.sync(strict)
@@ -513,25 +533,65 @@ describe('sync from several machines and folders', () => {
     const { peer, theirs } = await laptops()
     peer.write('a', 'mine')
     await peer.sync(strict)
-    await theirs()
-    await assert.rejects(peer.sync(strict), /1 file: a/)
+    await theirs({ force: true })
+    await assert.rejects(peer.sync(), /1 file: a/)
   })
 
-  it('refuses once without a record, and permanently if the destination changes again', async () => {
+  it('neither blocks a job nor frees another if their caches are lost', async () => {
     const { peer, other, theirs } = await laptops()
-    for (const one of [peer, other]) fs.rmSync(join(one.folder, 'cache'), { recursive: true })
+    const loseCaches = () => {
+      for (const one of [peer, other]) fs.rmSync(join(one.folder, 'cache'), { recursive: true })
+    }
+    loseCaches()
     peer.write('a', 'mine')
-    await peer.sync({ ...strict, dryRun: true })
-    await assert.rejects(peer.sync(strict), /no record .* 1 file: a.*NEXT RUN WILL REPLACE/)
-    assert.deepEqual((await peer.sync(strict)).conflicts, ['a'])
-    await assert.rejects(theirs(strict), /NEXT RUN WILL REPLACE/)
-    peer.write('b', 'mine')
-    await peer.sync(strict)
-    for (const _ of [1, 2]) await assert.rejects(theirs(strict), /2 files: a, b.*without --fail-on-conflict/)
+    await peer.sync()
+    for (const _ of [1, 2])
+      await assert.rejects(theirs(), /last sync came from host .* 1 file: a.*--overwrite-conflicts/)
+    loseCaches()
+    // Somebody changes the destination without a sync.
+    peer.recordsJobs = false
+    await theirs({ force: true })
+    for (const _ of [1, 2]) await assert.rejects(peer.sync(), /since this job's last sync.* 1 file: a/)
+  })
+
+  it('lets the cache decide without a record, and names both risks of a first sync into other content', async () => {
+    const [peer, photos] = [new Destination(), new Destination()]
+    peer.recordsJobs = false
+    for (const text of ['one', 'two']) {
+      peer.write('a', text)
+      await peer.sync()
+    }
+    photos.write('photo', 'photo')
+    const first = (more = {}) => peer.sync({ source: photos.source, ...more }, join(photos.folder, 'cache'))
+    for (const _ of [1, 2])
+      await assert.rejects(first(), /no record .* 1 file: a.*--overwrite-conflicts.*--max-delete 1/)
+    await assert.rejects(first({ maxDelete: 1 }), /--overwrite-conflicts$/)
+    await assert.rejects(first({ overwriteConflicts: true }), /--max-delete 1$/)
+    assert.deepEqual((await first({ overwriteConflicts: true, maxDelete: 1 })).conflicts, ['a'])
+  })
+
+  it('tells named jobs apart that share a cache, and follows a job that gets another token or a name', async () => {
+    const peer = new Destination()
+    const token = (id: string) => `quorate_${id.repeat(12)}_secret`
+    const jobs = [
+      jobOf(undefined, 'a.jwt', 'pi'),
+      jobOf(undefined, token('a')),
+      jobOf(undefined, token('b')),
+      jobOf('one', token('b'))
+    ]
+    assert.deepEqual(jobs, ['host pi', 'token aaaaaaaaaaaa', 'token bbbbbbbbbbbb', 'job one'])
+    for (const job of jobs) {
+      peer.write('a', job)
+      await peer.sync({ job })
+    }
+    peer.write('a', 'other')
+    await assert.rejects(peer.sync({ job: 'job two' }), /came from job one, and this is job two/)
+    for (const name of ['', 'a\nb', 'é'.repeat(63)]) assert.throws(() => jobOf(name, ''), /--job needs 1 to 124 bytes/)
   })
 
   it('recognizes its own version after a lost answer', async () => {
     const { peer } = await laptops()
+    peer.recordsJobs = false
     peer.afterSwitch = () => assert.fail('killed')
     for (const text of ['one', 'two', 'three']) {
       peer.write('a', text)
@@ -545,7 +605,7 @@ describe('sync from several machines and folders', () => {
       const [peer, second] = [new Destination(), new Destination()]
       for (const [round, text] of ['a', 'b', 'c'].entries())
         for (const [at, one] of [peer, second].entries()) {
-          one.tree = trees[at]
+          Object.assign(one, { tree: trees[at], recordsJobs: false })
           one.write('file', text + at)
           const [address, path] = [`${at} ${round % 2}`, round === 1 ? '//mirror/' : '/mirror']
           await one.sync({ ...strict, address, path }, join(peer.folder, 'cache'))

@@ -30,6 +30,8 @@ export type DifferenceTarget = { readonly base: string | undefined } & (
       readonly path: string
       /** Makes the holders verify and repair their copies. @default false */
       readonly check?: boolean
+      /** The cluster remembers this name, and `base` returns it. */
+      readonly job?: string | undefined
     }
   | {
       readonly name: string
@@ -112,7 +114,7 @@ export class DifferenceCalls {
   async send(target: DifferenceTarget, frames: Frames, options: DifferenceOptions = {}): Promise<StoredDifference> {
     const rest = sending(frames, options)
     const exchange = await ('path' in target
-      ? this.#send.exchange(routes.sync, {}, { check: false, ...target }, ...rest)
+      ? this.#send.exchange(routes.sync, {}, { check: false, job: undefined, ...target }, ...rest)
       : this.#send.exchange(
           routes.uploadDifference,
           target,

@@ -15,6 +15,7 @@ import type {
   PublishedPins,
   PurgedFiles,
   RestoredPin,
+  SyncBase,
   SyncedVersion,
   TreeRollback
 } from '@quorate/client/api'
@@ -63,6 +64,13 @@ export interface RestoreFileOptions {
 /** Returns the edits that bring content into the tree, once the CID of that content is known. */
 export type EditsFor = (cid: CidString) => readonly TreeEdit[]
 
+/** What a sync stores at its destination. `path` is in its clean form. */
+export interface SyncResult {
+  readonly path: string
+  readonly cid: CidString
+  readonly job?: string | undefined
+}
+
 /**
  * An upload of blocks to the holders of a tree. Its blocks are protected from garbage collection on this peer until it
  * is disposed of. An owner's blocks count towards the quota while they arrive.
@@ -86,9 +94,9 @@ export interface TreeUpload extends Disposable {
    * this upload, in a kept DAG, or in the tree.
    *
    * @param releases - roots whose temporary claims end with the change. Those of `keep` in this upload end anyway
-   * @param synced - a sync passes its destination path, so that the tree records the result
+   * @param sync - set by a sync, so that the tree records its result
    */
-  commit(edits: readonly TreeEdit[], releases?: readonly CidString[], synced?: string): Promise<TreeVersion>
+  commit(edits: readonly TreeEdit[], releases?: readonly CidString[], sync?: SyncResult): Promise<TreeVersion>
 }
 
 export interface TreeUploadOptions extends AbortOptions {
@@ -183,6 +191,8 @@ export interface FilesApi {
   locks(request: LockRequest, call?: AbortOptions): Promise<readonly FileLock[]>
   /** Returns `TreeState.keepMs`, without a read barrier. */
   keepMs(call?: AbortOptions): Promise<number>
+  /** Returns the job that has last synced to a clean path, and whether it has stored `cid`. It has no read barrier. */
+  lastSync(path: string, cid: CidString, call?: AbortOptions): Promise<SyncBase['lastSync']>
   /** Finds the last sync up to a time whose destination contains `path`. */
   syncedAt(path: string, atMs: number, call?: AbortOptions): Promise<SyncedVersion>
   /** Lists the removed files at or below `path`. */

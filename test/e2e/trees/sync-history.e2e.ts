@@ -35,8 +35,8 @@ function mirrorAt({ client, programs, api }: Daemon) {
       if (text === undefined) contents.delete(path)
       else contents.set(path, text)
     },
-    async sync() {
-      return { cid: await ctl('sync', '-q', source, '/m'), atMs: Date.now(), contents: new Map(contents) }
+    async sync(...options: string[]) {
+      return { cid: await ctl('sync', '-q', ...options, source, '/m'), atMs: Date.now(), contents: new Map(contents) }
     },
     versionsOf: (path: string) => Array.fromAsync(client.files.removed(path), ({ cid }) => read(`/ipfs/${cid}`)),
     async pass(ms: number): Promise<void> {
@@ -130,7 +130,7 @@ it('limits the versions of each file, and reads only what a sync has stored', as
     assert.deepEqual([stdout, /^Reading \/m as it was synced at /.test(stderr)], ['bad', true])
 
     // A version that has stood for longer than the period can still be read after the next sync.
-    await sync()
+    await sync('--overwrite-conflicts')
     await pass(40 * DAY_MS)
     await until('all has expired', async () => (await Array.fromAsync(files.removed())).length === 0)
     set('busy', 'last')

@@ -117,7 +117,7 @@ describe('a nightly sync', { skip: withoutNginx || skipWithoutHosts }, () => {
     assert.match(await must(`umount src/disk; echo > src/disk/stray; ${SYNC}`, 1), /now empty or missing: disk\//)
     const onDisk = 'mkdir -p src/disk/in; echo > src/disk/in/a; q sync src/disk/in /in'
     assert.match(await must(`${onDisk}; umount src/disk; ${onDisk}`, 1), /now empty or missing: \/.*src\/disk\./)
-    await must(`umount src/disk; ${onDisk} --force; ${onDisk}; rm -r disk/in src/disk/*`)
+    await must(`umount src/disk; ${onDisk} --allow-empty; ${onDisk}; rm -r disk/in src/disk/*`)
     assert.match(await must(`rm src/.env src/old; ${SYNC} --max-delete 1`, 1), /would delete 2 files/)
     onData = (data) => void (data.includes('/sync/open') && fs.rmSync(join(folder, 'src/vanishing'), { force: true }))
     const said = await must(

@@ -72,25 +72,42 @@ it('continues a killed sync, and then sends only what has changed', async () => 
 
 it('knows its own version at every peer and for each owner, and sends nothing of a restored folder', async () => {
   const [mine, restored] = [join(folder, 'mine'), join(folder, 'restored')]
-  const strict = ['-a', '--fail-on-conflict']
   await mkdir(join(mine, 'sub'), { recursive: true })
   await ctl(0, 'owner', 'create', 'cat')
   for (const at of [0, 1]) {
     await writeFile(join(mine, 'sub/file'), `version ${at}`)
-    await sync(at, ...strict, mine, '/team')
+    await sync(at, '-a', mine, '/team')
     await sync(at, '--owner', 'cat', '--fail-on-conflict', mine, '/team')
   }
   await ctl(2, 'get', '/team', '--output', restored)
   const laptop = (...args: string[]) =>
-    run(commandAt(2), ['sync', ...strict, ...args, restored, '/team'], {
+    run(commandAt(2), ['sync', '-a', '--job', 'laptop', ...args, restored, '/team'], {
       env: { XDG_CACHE_HOME: join(folder, 'other') }
     })
   assert.match((await laptop()).stderr, /sent 0 B.*\nFiles: 0 added, 0 changed, 0 deleted\./)
   await rename(join(restored, 'sub'), join(restored, 'new'))
   assert.match((await laptop('--dry-run')).stdout, /^moved sub\/file -> new\/file$/m)
   assert.match((await laptop('--max-delete', '0')).stderr, /0 added, 0 changed, 0 deleted, 1 moved/)
-  const { code, stdout, stderr } = await run(commandAt(2), ['sync', ...strict, mine, '/team'], { env })
+  const { code, stdout, stderr } = await run(commandAt(2), ['sync', '-a', mine, '/team'], { env })
   assert.match(`${code} ${stdout}${stderr}`, /^1 [\s\S]*somebody else .* 2 files: new\/file, sub\/file/)
+
+  // Without any cache, only the cluster's record tells the jobs apart, and each tree has its own.
+  for (const cache of ['cache', 'other']) await rm(join(folder, cache), { recursive: true })
+  await writeFile(join(restored, 'new/file'), 'edited')
+  assert.match((await laptop()).stderr, /1 changed/)
+  for (const _ of [1, 2]) {
+    const refused = await run(commandAt(1), ['sync', '--max-delete', '9', mine, '/team/'], { env })
+    assert.match(`${refused.code} ${refused.stdout}${refused.stderr}`, /^1 [\s\S]*came from job laptop/)
+  }
+  await writeFile(join(mine, 'sub/file'), 'again')
+  assert.equal((await sync(2, '--owner', 'cat', mine, '/team')).changed, 1)
+  // A run that changes nothing is recorded if the destination has no record yet.
+  await ctl(0, 'files', 'cp', '/team', '/copy')
+  await sync(1, '-a', '--job', 'copy', restored, '/copy')
+  assert.deepEqual((await peers[2]!.client.differences.base('/copy', [])).lastSync, {
+    job: 'job copy',
+    isUnchanged: true
+  })
 })
 
 it('publishes only the changes with a token that is limited to the name', async () => {

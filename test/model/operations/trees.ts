@@ -382,7 +382,9 @@ export const treeOperations: Operations = {
       }
       const { daemon } = world.cluster.peer(at, world.cluster.running)
       const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
-      const words = [...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path!]
+      // The model replaces whatever the path has.
+      const consent = ['--overwrite-conflicts', '--max-delete', '1000000']
+      const words = [...owner, 'sync', ...consent, ...(checksum ? ['--checksum'] : []), folder, path!]
       const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
       const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
       const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })

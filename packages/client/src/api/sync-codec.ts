@@ -14,8 +14,13 @@ export const syncLimits = {
   /** An answer with blocks of the base ends once it has this many bytes. The caller then asks again for the rest. */
   answerBytes: 4 * 1024 * 1024,
   /** Maximum number of bytes of frames in one spooled block. */
-  spoolBytes: 128 * 1024
+  spoolBytes: 128 * 1024,
+  /** Maximum number of bytes in the name of a job. */
+  jobBytes: 128
 } as const
+
+export const isJobName = (text: string): boolean =>
+  /^[^\p{Cc}\p{Cs}]+$/u.test(text) && new TextEncoder().encode(text).length <= syncLimits.jobBytes
 
 /** Gives a request with frames a random ID, with which `/sync/status` can be asked about it. */
 export const syncRequestHeader = 'X-Quorate-Sync-Request'
@@ -44,7 +49,9 @@ const syncBase = {
    * Identifies the cluster and the owner of the tree, and is the same at every peer. Absent in a new cluster until it
    * has its founding ID.
    */
-  tree: s.optional(s.text)
+  tree: s.optional(s.text),
+  /** The job that has last synced to the destination, and whether the destination still has what that job stored. */
+  lastSync: s.optional(s.object('the last sync', { job: s.text, isUnchanged: s.named('unchanged', s.boolean) }))
 }
 /** What a new difference may build on. */
 export interface SyncBase extends s.Shape<typeof syncBase> {}

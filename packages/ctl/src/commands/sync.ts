@@ -14,7 +14,7 @@ import { counted, printable } from '../layout.ts'
 import { openBar } from '../progress.ts'
 import { secretFlags } from '../secrets.ts'
 import { listPaths } from '../skipped-files.ts'
-import { checkMaxDelete } from '../sync/guards.ts'
+import { jobOf } from '../sync/job.ts'
 import { type SyncOutcome, syncFolder } from '../sync/sync-folder.ts'
 import { readShapeFlags, shapeFlags } from './add.ts'
 
@@ -22,6 +22,7 @@ export const command: Command = {
   examples: [
     'sync -a --exclude node_modules/ ./mirror /mirror',
     'sync --dry-run ./mirror /mirror',
+    'sync --job nightly --max-delete 1000 ./mirror /mirror',
     'sync --checksum ./mirror /mirror'
   ],
   options: {
@@ -30,18 +31,26 @@ export const command: Command = {
       describe: 'List what would be added, changed, moved and deleted, and change nothing'
     },
     checksum: { type: 'boolean', describe: 'Read every file, and also check and repair the copies' },
-    force: {
-      type: 'boolean',
-      describe:
-        'Do not ask, and replace the destination even if it is a file, or if the source or a mount in it is empty or not mounted'
-    },
-    'fail-on-conflict': {
-      type: 'boolean',
-      describe: 'Fail and change nothing if the sync would undo what somebody else has changed in the destination'
+    job: {
+      type: 'string',
+      describe: 'The name by which the cluster recognizes this job. Without it, the token or else the host name is used'
     },
     'max-delete': {
       type: 'string',
-      describe: 'Fail and change nothing if more files than this would be deleted. Moved files do not count'
+      describe: 'Delete at most this many files, instead of at most half of them. Moved files do not count'
+    },
+    'overwrite-conflicts': {
+      type: 'boolean',
+      describe: 'Overwrite and delete what somebody else has stored in the destination'
+    },
+    'fail-on-conflict': {
+      type: 'boolean',
+      describe: "Never undo somebody else's changes, not even in a terminal or with --force"
+    },
+    'allow-empty': { type: 'boolean', describe: 'Run even if the source, or a mount in it, is empty or not mounted' },
+    force: {
+      type: 'boolean',
+      describe: 'Do not ask. The same as --overwrite-conflicts and --allow-empty with no default limit on deletions'
     },
     ...excludeFlags,
     ...secretFlags,
@@ -61,6 +70,8 @@ export const command: Command = {
       throw new CtlError(
         `option --max-delete must be a number of files, not ${JSON.stringify(args.text('max-delete'))}`
       )
+    if (args.flag('fail-on-conflict') && args.flag('overwrite-conflicts'))
+      throw new CtlError('the options --fail-on-conflict and --overwrite-conflicts contradict each other')
     const report = await syncFolder(context, {
       source: checkedFolder(folder),
       excludes: await readExclusions(args, [folder]),
@@ -72,6 +83,9 @@ export const command: Command = {
       tree: [args.text('dc'), args.text('owner')],
       address: addressOf(args, context),
       failOnConflict: args.flag('fail-on-conflict'),
+      overwriteConflicts: args.flag('overwrite-conflicts'),
+      allowEmpty: args.flag('allow-empty'),
+      job: jobOf(args.has('job') ? args.text('job') : undefined, tokenOf(args, context)),
       checksum,
       dryRun: args.flag('dry-run'),
       force: args.flag('force'),
@@ -88,7 +102,6 @@ export const command: Command = {
       )
     if (deleted > moved && report.keepMs === 0) await warnOfNoHistory(context, path)
     const unreadable = await warnOfSkipped(context, report)
-    checkMaxDelete(report, maxDelete)
     if (report.refusal !== undefined) throw report.refusal
     if (problems.length > 0) {
       const message = `${path} is up to date, but not all copies are intact: ${problems.join('. ')}. See quorate-ctl doctor`
@@ -100,10 +113,12 @@ export const command: Command = {
   }
 }
 
+const tokenOf = (args: Arguments, { io }: Context): string => args.text('token') || io.env.QUORATE_TOKEN || ''
+
 /** It is a hash, because it is stored in the cache, and the token decides whose tree is meant. */
-function addressOf(args: Arguments, { io }: Context): string {
-  const token = args.text('token') || io.env.QUORATE_TOKEN
-  return hash('sha256', JSON.stringify([hostsOf(args, io), args.text('dc'), args.text('owner'), token]))
+function addressOf(args: Arguments, context: Context): string {
+  const token = tokenOf(args, context) || undefined
+  return hash('sha256', JSON.stringify([hostsOf(args, context.io), args.text('dc'), args.text('owner'), token]))
 }
 
 function linesOf({ change, path, from, to, onlyTime }: NonNullable<SyncOutcome['changes']>[number]): string[] {

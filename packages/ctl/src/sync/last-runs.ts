@@ -8,6 +8,7 @@ import { posix } from 'node:path'
 import type { SyncBase } from '@quorate/client'
 import type { Context } from '../context.ts'
 import { CacheFile } from './cache.ts'
+import { isNamed } from './job.ts'
 import type { LocalFolder } from './local-folder.ts'
 
 /** The limit of each list in the file. The oldest items are dropped. */
@@ -21,6 +22,20 @@ interface Run {
   readonly cid: string
 }
 
+/** Several jobs can share a cache. Releases up to 0.26 do not record whose a version is. */
+interface Writer {
+  readonly job: string
+  readonly source: string
+}
+
+/** What a run without an answer was about to store, and in place of which `base`. */
+interface Pending {
+  readonly id: string
+  readonly cid: string
+  readonly base: string | undefined
+  readonly writer?: Writer
+}
+
 interface Destination {
   /** The ID of the tree. A new cluster has none at first, and then the caller's address stands in for it. */
   readonly key: string
@@ -29,10 +44,9 @@ interface Destination {
   readonly latest?: Run
   /** What the last successful run has stored. */
   readonly stored?: string
-  /** What the runs without an answer were about to store, and in place of which `base`. The oldest comes first. */
-  readonly pending: readonly { readonly id: string; readonly cid: string; readonly base: string | undefined }[]
-  /** What the destination had when a run without `stored` was refused. It is false if that has changed since. */
-  readonly refused?: string | false
+  readonly writer?: Writer
+  /** The oldest comes first. */
+  readonly pending: readonly Pending[]
   /** The mounts of each source. */
   readonly mounts: readonly (readonly [source: string, mounts: readonly string[]])[]
 }
@@ -51,14 +65,16 @@ export class LastRuns {
   readonly #file: CacheFile<readonly Destination[]>
   readonly #version: CacheFile<Version>
   readonly #blank: Destination
+  readonly #job: string
 
   /** @param address - stands for the peers and the credentials of the caller */
   constructor(
     context: Pick<Context, 'warn' | 'io'>,
-    { path, address, startedAtMs }: { readonly path: string; readonly address: string; readonly startedAtMs: number },
+    { path, address, job, startedAtMs }: Readonly<Record<'path' | 'address' | 'job', string> & { startedAtMs: number }>,
     { tree }: SyncBase
   ) {
     const clean = posix.resolve(path)
+    this.#job = job
     this.#run = { id: randomUUID(), startedAtMs }
     this.#blank = { key: tree ?? address, isTree: tree !== undefined, pending: [], mounts: [] }
     this.#file = new CacheFile(context, ['runs', clean])
@@ -79,14 +95,17 @@ export class LastRuns {
       .findLast(([one]) => one === source)?.[1]
   }
 
-  /** Whether a run of this machine has left this CID in the destination. */
-  hasStored(cid: string): boolean {
-    return this.#related().some(({ stored, pending }) => stored === cid || pending.some((one) => one.cid === cid))
+  /** Whether a run of this job has left this CID in the destination. */
+  hasStored(cid: string, source: string): boolean {
+    return this.#related()
+      .flatMap(({ stored, writer, pending }) => [{ cid: stored, writer }, ...pending])
+      .some((one) => one.cid === cid && this.#isSameJob(one.writer, source))
   }
 
-  /** Returns a look-up of the CID that each file had in the last stored version, or undefined if that is unknown. */
-  readVersion(): ((path: string) => string | undefined) | undefined {
-    const version = this.#own().stored === undefined ? undefined : this.#version.read()
+  /** Returns a look-up of the CID that each file had in this job's last version, or undefined if that is unknown. */
+  readVersion(source: string): ((path: string) => string | undefined) | undefined {
+    const { stored, writer } = this.#own()
+    const version = stored !== undefined && this.#isSameJob(writer, source) ? this.#version.read() : undefined
     if (version === undefined) return undefined
     const positions = new Map<string, Map<string, number>>()
     return (path) => {
@@ -98,24 +117,16 @@ export class LastRuns {
     }
   }
 
-  /** Whether the destination still has what it had when the first run without a record was refused. */
-  wasRefused(cid: string): boolean {
-    return this.#own().refused === cid
-  }
-
-  /** Records a refusal. Returns whether the next run will go ahead if the destination stays as it is. */
-  async refuse(cid: string): Promise<boolean> {
-    const { stored, refused } = this.#own()
-    if (stored !== undefined) return false
-    await this.#update(() => ({ refused: refused === undefined && cid }))
-    return refused === undefined
+  /** A job without a name stays the same if it gets another token, another host name, or a name. */
+  #isSameJob(writer: Writer | undefined, source: string): boolean {
+    return writer === undefined || writer.job === this.#job || (writer.source === source && !isNamed(writer.job))
   }
 
   /** Must precede the switch, so that a run that is killed or loses its answer is not taken for somebody else. */
   async announce(source: string, cid: string, base: string | undefined): Promise<void> {
     await this.#update(({ pending }) => ({
       latest: { ...this.#run, source, cid },
-      pending: [...pending, { id: this.#run.id, cid, base }].slice(-MAX_ITEMS)
+      pending: [...pending, { id: this.#run.id, cid, base, writer: { job: this.#job, source } }].slice(-MAX_ITEMS)
     }))
   }
 
@@ -127,9 +138,9 @@ export class LastRuns {
     await Promise.all([
       this.#update((old) => ({
         stored: cid,
+        writer: { job: this.#job, source },
         // If this run has changed nothing, the request of an earlier run can still succeed.
         pending: pending.filter((one, index) => index > at || (one.base === cid && one.cid !== cid)),
-        refused: false,
         mounts: [...old.mounts.filter(([one]) => one !== source), [source, mounts] as const].slice(-MAX_ITEMS)
       })),
       (stored === cid && this.#version.exists()) || this.#version.write(versionOf(local))

@@ -17,23 +17,13 @@ import type { ProgressBar } from '../progress.ts'
 import { refuseSecretsInPublicTree } from '../secrets.ts'
 import { listPaths } from '../skipped-files.ts'
 import { CacheFile, openCacheFolder } from './cache.ts'
-import { type Comparison, type Counts, compare } from './compare.ts'
+import { type Counts, compare } from './compare.ts'
 import { Difference, textOf } from './difference.ts'
-import {
-  checkBlocked,
-  checkMaxDelete,
-  checkMounts,
-  confirm,
-  confirmDeletions,
-  conflictRefusal,
-  conflictsIn,
-  describeConflicts,
-  isBlank,
-  refusal
-} from './guards.ts'
+import { checkBlocked, checkMounts, isBlank, refusal } from './guards.ts'
 import { LastRuns } from './last-runs.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
+import { type Consent, findConflicts, findMassDeletion, refusalOf } from './risks.ts'
 import { type Listing, type Scan, type ScanOptions, scan } from './scan.ts'
 
 /** How often a sync starts over because somebody else has changed the destination. */
@@ -41,7 +31,7 @@ const MAX_ATTEMPTS = 8
 /** Hashes that took longer are cached at once, in case the run is killed. */
 const WORTH_SAVING_MS = 1000
 
-export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
+export interface SyncRequest extends Pick<ScanOptions, 'excludes'>, Consent {
   /** The absolute path of the folder. It may be a symbolic link. */
   readonly source: string
   readonly path: string
@@ -50,10 +40,12 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
   readonly tree: readonly unknown[]
   /** Stands for the peers and the credentials. It tells destinations apart if the peer does not identify its tree. */
   readonly address?: string
-  readonly failOnConflict?: boolean
+  /** See `job.ts`. */
+  readonly job: string
+  /** Whether the source, or a mount in it, may be empty or missing. */
+  readonly allowEmpty?: boolean
   readonly checksum?: boolean
   readonly dryRun?: boolean
-  readonly force?: boolean
   readonly deleteExcluded?: boolean
   readonly allowsSecrets?: boolean
   readonly maxDelete?: number | undefined
@@ -65,7 +57,7 @@ export interface SyncOutcome extends Omit<SyncReport, keyof Counts>, Counts {
   readonly scan: Pick<Scan, 'skipped' | 'unusualMode'>
   readonly keepMs: number
   readonly problems?: readonly string[]
-  /** After a dry run, the error with which conflicts would end a real run. */
+  /** After a dry run, the error with which a real run would be refused. */
   readonly refusal?: CtlError | undefined
 }
 
@@ -104,7 +96,7 @@ export async function send(
  * A newer run from another folder, such as a later snapshot, ends this one.
  */
 export async function syncFolder(context: SyncContext, request: SyncRequest): Promise<SyncOutcome> {
-  const { path, options, excludes, checksum = false, dryRun = false, force = false, partBytes } = request
+  const { path, options, excludes, checksum = false, dryRun = false, job, partBytes } = request
   const startedAtMs = Date.now()
   const requests = new Requests(context)
   const realSource = (): string => orUndefined(() => realpathSync(request.source)) ?? request.source
@@ -121,7 +113,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
   let saving: Promise<unknown> | undefined
   // Ask first, so that a wrong address or destination is reported before a long scan.
   let base = await askBase(1)
-  const runs = new LastRuns(context, { path, address: request.address ?? '', startedAtMs }, base)
+  const runs = new LastRuns(context, { path, address: request.address ?? '', job, startedAtMs }, base)
   // Releases up to 0.24 keep the mounts in a file for each source.
   const earlierMounts =
     runs.mountsOf(realSource()) ?? new CacheFile<{ mounts: string[] }>(context, ['run', ...key]).read()?.mounts ?? []
@@ -163,7 +155,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       await runs.announce(source, textOf(local.cid), previous)
       hasSentAll = true
     }
-    const target = { path, base: previous, check: checksum }
+    const target = { path, base: previous, check: checksum, job }
     const difference = new Difference({
       requests,
       target,
@@ -198,11 +190,14 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
         const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
         counts = found.counts
         checkBlocked(found.blocked)
-        if (!dryRun) checkMaxDelete(counts, request.maxDelete)
-        const judged = await checkConflicts(context, request, runs, previous, found)
+        const judged = findConflicts({ ...request, source }, base, runs, found.files)
         conflicts = judged.conflicts
-        if (dryRun) return { ...outcome(), changes: found.changes, refusal: judged.refusal }
-        if (!force) await confirmDeletions(context.io, path, counts, local.scan.files)
+        const risks = [judged.risk, findMassDeletion(request, counts, local.scan.files)].filter(
+          (one) => one !== undefined
+        )
+        const refused = await refusalOf(context, risks, dryRun)
+        if (dryRun) return { ...outcome(), changes: found.changes, refusal: refused }
+        if (refused !== undefined) throw refused
       }
       if (checksum) await difference.verify()
       problems = (await send(difference, local, await request.openBar?.(local.scan.bytes))).problems
@@ -241,32 +236,9 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
   }
 }
 
-/** Warns, asks or refuses if the run would undo what somebody else has changed in the destination. */
-async function checkConflicts(
-  { io, warn }: SyncContext,
-  { path, dryRun, force, failOnConflict }: SyncRequest,
-  runs: LastRuns,
-  previous: string | undefined,
-  { files }: Comparison
-): Promise<{ readonly conflicts: readonly string[]; readonly refusal?: CtlError }> {
-  if (files.length === 0 || previous === undefined || runs.hasStored(previous)) return { conflicts: [] }
-  const lastCidOf = runs.readVersion()
-  const conflicts = conflictsIn(files, lastCidOf)
-  if (conflicts.length === 0) return { conflicts }
-  const description = describeConflicts(path, conflicts, lastCidOf !== undefined)
-  if (failOnConflict && !runs.wasRefused(previous)) {
-    const refusal = conflictRefusal(description, !dryRun && (await runs.refuse(previous)))
-    if (dryRun) return { conflicts, refusal }
-    throw refusal
-  }
-  await warn(description)
-  if (!force && !dryRun) await confirm(io, 'Replace these files?')
-  return { conflicts }
-}
-
 /** Returns whether the destination has content, and refuses to replace it by accident. */
 async function checkDestination(
-  { source, path, force, excludes }: SyncRequest,
+  { source, path, force, allowEmpty, overwriteConflicts, excludes }: SyncRequest,
   { previous, base }: Difference,
   local: LocalFolder,
   unmounted: readonly string[]
@@ -276,13 +248,17 @@ async function checkDestination(
   if (force) return true
   const [from, to] = [source, path].map((text) => JSON.stringify(text))
   const hasUnread = local.scan.skipped.entries().some(([one, { why }]) => why !== 'special' && one !== 'lost+found')
-  if (isBlank(local, local.root) && !hasUnread)
+  if (!allowEmpty && isBlank(local, local.root) && !hasUnread)
     throw refusal(
-      `${from} is empty${excludes ? ' apart from excluded files' : ''}, as if a disk were not mounted, but ${to} is not`
+      `${from} is empty${excludes ? ' apart from excluded files' : ''}, as if a disk were not mounted, but ${to} is not`,
+      '--allow-empty'
     )
-  if (unmounted.length > 0)
-    throw refusal(`for ${from}, a mount of the last run is now empty or missing: ${listPaths(unmounted)}`)
-  if (old?.type !== 'folder' && !previous.lost.has(base))
-    throw refusal(`${to} is in the way: it is not a folder, or it is denied`)
+  if (!allowEmpty && unmounted.length > 0)
+    throw refusal(
+      `for ${from}, a mount of the last run is now empty or missing: ${listPaths(unmounted)}`,
+      '--allow-empty'
+    )
+  if (!overwriteConflicts && old?.type !== 'folder' && !previous.lost.has(base))
+    throw refusal(`${to} is in the way: it is not a folder, or it is denied`, '--overwrite-conflicts')
   return true
 }

@@ -41,6 +41,7 @@ import { writeSnapshot } from './store/snapshot-format.ts'
 import { fill, recordsOf } from './store/snapshot-records.ts'
 import { type OnDamagedTable, StateStore } from './store/state-store.ts'
 import type { DenialsState } from './takedown/denials-state.ts'
+import { decodeSyncs, type LastSync, syncsKey } from './trees/last-syncs.ts'
 import { decodePurged, purgedKey, type StoredTree, type StoredTrees } from './trees/stored-tree.ts'
 
 export type { PeerRecords } from './state-tables.ts'
@@ -184,6 +185,12 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
   async purgedFrom(tree: string): Promise<Uint8Array | undefined> {
     const record = await readKey(this.#store.store, purgedKey(tree))
     return record && decodePurged(record).purged
+  }
+
+  /** @param destination - the digest of a path in the tree */
+  async lastSync(tree: string, destination: string): Promise<LastSync | undefined> {
+    const record = await readKey(this.#store.store, syncsKey(tree))
+    return record && decodeSyncs(record).syncs.find((one) => one.destination === destination)
   }
 
   /** Returns the pin of the current root of the tree with this lineage (`marks.ts`), if there is such a tree. */

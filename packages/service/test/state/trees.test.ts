@@ -9,6 +9,7 @@ import { claimOf, isOfTree, OPERATORS, treeClaimant } from '../../src/state/pins
 import { lineageFor } from '../../src/state/pins/marks.ts'
 import { cidToBytes } from '../../src/state/pins/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
+import { REMEMBERED_SYNCS } from '../../src/state/trees/last-syncs.ts'
 import {
   EMPTY_ROOT,
   rootsOf,
@@ -227,6 +228,33 @@ it('has exactly the claims of its versions after any commands, in any batches an
     assert.deepEqual((await summary(restored.state)).slice(0, 2), (await summary(state)).slice(0, 2))
     assert.deepEqual([...restored.state.trees().keys()].sort(), [...state.trees().keys()].sort())
   }
+})
+
+it('records the last syncs with the switch, up to a limit, for each tree, and until the tree is removed', async (t) => {
+  const [{ state, apply, write, addOwner }, restored] = [await open(t), await open(t)]
+  const sync = (destination: string, job: string) => ({ destination, result: 'result', job })
+  const jobs = (from: PinsetState, tree: string, ...paths: string[]) =>
+    Array.fromAsync(paths, async (path) => (await from.lastSync(tree, path))?.job)
+  await addOwner({ quotaBytes: 150 })
+  await write('', one, { syncs: [sync('x', 'operator')] })
+  await write('a', one, { syncs: [sync('x', 'first'), sync('y', 'first')] })
+  await write('a', two, { syncs: [sync('x', 'second')] })
+  assert.notEqual(await write('a', three, { bytes: 200, syncs: [sync('x', 'over the quota')] }), 'ok,ok')
+  await write('a', one)
+  const snapshot = await state.snapshot()
+  await restored.state.restore(snapshot.index, snapshot.chunks(t.signal))
+  await snapshot.close()
+  assert.deepEqual(await jobs(restored.state, 'a', 'x', 'y', 'z'), ['second', 'first', undefined])
+
+  const many = Array.from({ length: REMEMBERED_SYNCS.owner - 1 }, (_, at) => sync(String(at), 'many'))
+  await write('a', two, { syncs: many })
+  assert.deepEqual(await jobs(state, 'a', 'x', 'y', '0'), ['second', undefined, 'many'])
+  assert.equal(await write('a', one, { syncs: [sync('x', 'é'.repeat(65))] }), 'ok,MALFORMED')
+  assert.equal(await apply({ kind: 'tree-remove', tree: 'a', revision: treeIn(state.trees(), 'a').revision }), 'ok')
+  assert.deepEqual(
+    [await jobs(state, 'a', 'x'), await jobs(state, '', 'x', '0')],
+    [[undefined], ['operator', undefined]]
+  )
 })
 
 it('keeps the list of purged files across changes and a snapshot, until the tree is removed', async (t) => {

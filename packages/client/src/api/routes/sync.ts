@@ -8,7 +8,14 @@ import { parseCid } from '../identifiers.ts'
 import type { PinOptions } from '../pin-codec.ts'
 import { pinOptionsQuery } from '../pin-options.ts'
 import type { QueryCodec } from '../query.ts'
-import { storedDifferenceCodec, syncBaseCodec, syncNoteCodec, syncStatusCodec } from '../sync-codec.ts'
+import {
+  isJobName,
+  storedDifferenceCodec,
+  syncBaseCodec,
+  syncLimits,
+  syncNoteCodec,
+  syncStatusCodec
+} from '../sync-codec.ts'
 import type { CidString } from '../types.ts'
 import { versionLimits } from '../version-codec.ts'
 import { bytes, objectOf, route } from './declare.ts'
@@ -18,6 +25,11 @@ import { queryFlag, queryInteger, queryOf, queryOptional, queryText, unlessAbsen
 const path = queryText('path', 'parameter path invalid', parseTreePath, String)
 const base = queryOptional('base', parseCid)
 const baseQuery = queryOf({ base })
+const job = queryOptional('job', (text) => {
+  if (isJobName(text)) return text
+  const shown = JSON.stringify(text.slice(0, 80))
+  throw new SyntaxError(`${shown} has a control character, or more than ${syncLimits.jobBytes} bytes`)
+})
 
 const keepQuery = queryOf<{ readonly keep?: number | undefined }>({
   keep: unlessAbsent(queryInteger('keep', 0, 0, versionLimits.keep))
@@ -64,7 +76,7 @@ export const syncRoutes = {
   }),
   sync: route('POST', '/sync', {
     ...forWriters,
-    query: queryOf({ path, base, check: queryFlag('check') }),
+    query: queryOf({ path, base, check: queryFlag('check'), job }),
     answer: stored,
     meaning:
       'Completes an [incremental upload](api-sync.md#sending-a-difference). The peer stores the new blocks, waits for their copies, and replaces the content at `path` in the tree with the new version.'

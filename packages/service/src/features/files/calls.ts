@@ -10,7 +10,7 @@ import { stream, unary } from '../../cluster/rpc/method.ts'
 import { list, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, encoded, MAX_CIDS, nothing, peerId } from '../../cluster/rpc/schemas.ts'
 import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
-import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
+import { lastSync, MAX_CHANGE_LENGTH, verdict } from './change.ts'
 import { LOCK_LIMITS } from './lock-table.ts'
 
 /** The name of an owner, or '' for the operators' tree. */
@@ -25,7 +25,9 @@ const record = z.object({
   bytes: count,
   ...factors,
   keepMs: count,
-  isPublic: z.boolean().optional()
+  isPublic: z.boolean().optional(),
+  /** The last sync to the `destination` that `read` was asked about. */
+  lastSync: lastSync.optional()
 })
 const placement = z.object({
   holders: peers,
@@ -99,7 +101,13 @@ const locks = z.array(lock).readonly()
 
 /** The reads of `TreeLink`, and its locks, which are not in the log either. */
 export const treeReads = {
-  read: value('Trees.read', 'read a tree', [{ tree }, { isLinearizable: z.boolean() }], { after }, { record, index }),
+  read: value(
+    'Trees.read',
+    'read a tree',
+    [{ tree }, { isLinearizable: z.boolean() }],
+    { after, destination: lastSync.shape.destination.optional() },
+    { record, index }
+  ),
   list: list('Trees.list', 'list the trees', [], { after }, record),
   plan: value('Trees.plan', 'choose holders', [{ tree }], { after, isPublic: z.boolean().optional() }, placement),
   locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], {}, { locks }),

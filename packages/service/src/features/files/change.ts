@@ -4,13 +4,14 @@
  */
 
 import { errorMessage } from '@quorate/base'
-import { ApiError, BadRequestError, type CidString, ConsensusUnavailableError } from '@quorate/client/api'
+import { ApiError, BadRequestError, type CidString, ConsensusUnavailableError, isJobName } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import { type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
 import type { TreeCopies, TreeVersion } from '@quorate/ports'
 import * as z from 'zod'
 import { asApiError } from '../../client-role/server-link.ts'
 import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
+import { DIGEST_LENGTH, type LastSync } from '../../state/trees/last-syncs.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import { switchLimits } from '../../state/trees/tree-ops.ts'
 import { PURGE_ADVICE } from '../owners/index.ts'
@@ -50,6 +51,8 @@ export interface Change {
   readonly isExpiry?: boolean | undefined
   /** A sync sets this to its destination path, so that the tree records the result. */
   readonly synced?: string | undefined
+  /** Names the job of a sync. The change then commits even if it alters no file. */
+  readonly lastSync?: LastSync | undefined
 }
 
 /** A change on its way to the leader. */
@@ -105,6 +108,11 @@ const edits = z.array(
     })
   ])
 )
+const digest = z
+  .string()
+  .length(DIGEST_LENGTH)
+  .regex(/^[\w-]*$/)
+export const lastSync = z.object({ destination: digest, result: digest, job: z.string().refine(isJobName) })
 const sixBytes = count.max(2 ** 48 - 1)
 const change = z.object({
   small: z.object({ ...write, base64: z.string().max(4 * Math.ceil(SMALL_WRITE_BYTES / 3)) }).optional(),
@@ -119,7 +127,8 @@ const change = z.object({
   arrivedBytes: count.optional(),
   isRewrite: flag,
   isExpiry: flag,
-  synced: z.string().optional()
+  synced: z.string().optional(),
+  lastSync: lastSync.optional()
 })
 
 /** @throws {ApiError} `too-large` */

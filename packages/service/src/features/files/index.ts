@@ -15,6 +15,7 @@ import type { TreesApi } from '@quorate/ports'
 import { answer, relay } from '../../client-role/relay.ts'
 import { VisibilitySurvey } from '../../pins/copies/visibility-survey.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
+import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
 import type { Feature, FeatureParts } from '../feature.ts'
 import { refuseExcess } from '../owners/index.ts'
 import { publishedCalls, treeMethods, treeReads, treeWrites } from './calls.ts'
@@ -89,6 +90,7 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
     trees: () => server.state.trees(),
     consensus: server.consensus,
     isLeader: server.isLeader,
+    recordsJobs: () => server.raft.status().level >= SAFE_DEFAULTS_LEVEL,
     holders,
     space: new TreeSpace({
       add: (...stray) => peer.features.hooks.strays!.add(...stray),

@@ -9,7 +9,11 @@ import type { ChangeRequest, Verdict } from './change.ts'
 
 /** Implemented by `local-trees.ts` and `remote-trees.ts`. `tree` is the name of an owner, or '' for the operators. */
 export interface TreeLink {
-  read(tree: string, isLinearizable: boolean, call: AbortOptions): Promise<TreeRecord>
+  read(
+    tree: string,
+    isLinearizable: boolean,
+    call: AbortOptions & { readonly destination?: string | undefined }
+  ): Promise<TreeRecord>
   list(call: AbortOptions): Promise<readonly TreeRecord[]>
   /** Returns the holders that the next version of the tree would get, or with `isPublic` a public upload. */
   plan(tree: string, call: AbortOptions & { readonly isPublic?: boolean | undefined }): Promise<Placement>

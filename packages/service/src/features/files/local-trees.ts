@@ -109,9 +109,10 @@ export class LocalTrees implements TreeLink {
     yield checks.withIndex({ verdict: await answer })
   }
 
-  async read(tree: string, isLinearizable: boolean, call: AbortOptions): Promise<TreeRecord> {
+  async read(tree: string, isLinearizable: boolean, call: Parameters<TreeLink['read']>[2]): Promise<TreeRecord> {
     if (isLinearizable) await this.#confirm(call)
-    return this.#recordOf(tree)
+    const lastSync = call.destination && (await this.#parts.state.lastSync(tree, call.destination))
+    return { ...this.#recordOf(tree), ...(lastSync && { lastSync }) }
   }
 
   async list(call: AbortOptions): Promise<readonly TreeRecord[]> {

@@ -68,6 +68,8 @@ export interface TreeQueueComponents {
   readonly trees: () => StoredTrees
   readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree' | 'logFence'>
   readonly isLeader: () => boolean
+  /** Whether the cluster has the feature level for recording the jobs of syncs. */
+  readonly recordsJobs: () => boolean
   readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure' | 'findLost'>
   readonly space: TreeSpace
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
@@ -182,6 +184,7 @@ export class TreeQueue {
     } catch (error) {
       return refusalFor(error)
     }
+    if (change.lastSync !== undefined && !this.#parts.recordsJobs()) change = { ...change, lastSync: undefined }
     const one = { ...request, sent: change, change, signal, answer: Promise.withResolvers<Verdict>() }
     const waiting = this.#open(request.tree).add(one)
     return await untilAborted(one.answer.promise, signal).finally(() => waiting.delete(one))
@@ -379,7 +382,9 @@ export class TreeQueue {
     const freedBytes = Math.max(version.freedBytes, tree.id === '' ? 0 : builtBytes - (bytes - tree.bytes))
     const editIds = changing.map(({ id }) => id)
     const releases = changing.flatMap(({ change }) => change.releases ?? [])
-    const result = { tree: tree.id, revision, bytes, freedBytes, expiresAtMs, editIds, releases, isUnlimited }
+    const syncs = changes.flatMap(({ lastSync }) => lastSync ?? [])
+    const edited = { editIds, releases, ...(syncs.length > 0 && { syncs }) }
+    const result = { tree: tree.id, revision, bytes, freedBytes, expiresAtMs, ...edited, isUnlimited }
     const command: TreeOperation = leased
       ? { kind: 'tree-commit', fence: leased.fence, staged, ...result }
       : { kind: 'tree-switch', root, outer, ...result }
@@ -484,7 +489,7 @@ export class TreeQueue {
     one.change = change
     refuseDenied(change)
     const copies = change.copies && holders.copiesOf(tree, change.copies)
-    const isEdited = await draft.apply(change, attempt.memory)
+    const isEdited = (await draft.apply(change, attempt.memory)) || change.lastSync !== undefined
     if (isEdited) allContent.push(...content)
     const before = attempt.copies ?? tree.current
     if (copies === undefined || (before !== undefined && hasSameFactors(copies, before))) return isEdited

@@ -78,7 +78,8 @@ export function syncRoutes(
     const { parts = [] } = body ?? {}
     if (parts.length > syncLimits.parts)
       throw new BadRequestError(`this request may name ${syncLimits.parts} parts, not ${parts.length}`)
-    const { link } = await lookUp(call)
+    const { path, link } = await lookUp(call)
+    const lastSync = link && (await filesOf(call).lastSync(path, link.cid, { signal }))
     const owner = sender?.owner === undefined ? undefined : await peer.owners.get(sender.owner, { signal })
     using upload = parts.length === 0 ? undefined : await filesOf(call).upload({ signal })
     const keepMs = await filesOf(call).keepMs({ signal })
@@ -87,6 +88,7 @@ export function syncRoutes(
       ...(tree !== undefined && { tree }),
       keepMs,
       ...(link && { cid: link.cid }),
+      ...(lastSync && { lastSync }),
       parts: upload === undefined ? [] : await keptOf(upload, parts),
       ...(owner?.quotaBytes ? { roomBytes: Math.max(0, owner.quotaBytes - owner.bytes) } : {})
     }
@@ -138,12 +140,14 @@ export function syncRoutes(
     const difference = differenceOf(frames, call, (parts) => checkParts(upload, parts))
     await upload.put(difference.read())
     const { root: cid, parts } = difference
+    // A run that changes nothing does not take the destination from the job that has stored it.
+    const isRecorded = cid === link?.cid && (await files.lastSync(path, cid, { signal }))?.isUnchanged
     // The condition keeps the proof true: the blocks that were not sent are still in the tree.
-    await upload.commit(
-      [{ op: 'put', path, cid, parents: true, overwrite: 'any', ifCid: link?.cid ?? '' }],
-      parts,
-      path
-    )
+    await upload.commit([{ op: 'put', path, cid, parents: true, overwrite: 'any', ifCid: link?.cid ?? '' }], parts, {
+      path,
+      cid,
+      job: isRecorded ? undefined : query.job
+    })
     // The upload is still open, so a holder can fetch the blocks that were sent because every copy had lost them.
     return { cid, problems: query.check ? await files.repair({ signal }) : [] }
   })

@@ -30,6 +30,7 @@ import type {
 import { holdersOf, notInKubo } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
+import { digestOf } from '../../state/trees/last-syncs.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
@@ -389,6 +390,11 @@ export class TreeFiles implements FilesApi {
   async versions(path: string, call: AbortOptions = {}): ReturnType<History['versions']> {
     using history = await this.#history(call)
     return await history.versions(cleanPath(path))
+  }
+
+  async lastSync(path: string, cid: CidString, call: AbortOptions = {}): ReturnType<FilesApi['lastSync']> {
+    const { lastSync } = await this.#parts.link.read(this.#tree, false, { ...call, destination: digestOf(path) })
+    return lastSync && { job: lastSync.job, isUnchanged: lastSync.result === digestOf(cid) }
   }
 
   async syncedAt(path: string, atMs: number, call: AbortOptions = {}): ReturnType<History['syncedAt']> {

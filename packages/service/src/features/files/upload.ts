@@ -9,8 +9,9 @@ import { type AbortOptions, Deadline, fallbackOn, slicesOf } from '@quorate/base
 import type { CidString } from '@quorate/client/api'
 import { type BlockStream, blocksIn, type TreeEdit } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import type { OwnedUpload, TreeUpload, TreeVersion } from '@quorate/ports'
+import type { OwnedUpload, SyncResult, TreeUpload, TreeVersion } from '@quorate/ports'
 import { blockOf } from '../../content/upload/car-parts.ts'
+import { digestOf } from '../../state/trees/last-syncs.ts'
 import type { PeerParts } from '../feature.ts'
 import { claimNameFor, type Placement, type TemporaryClaim } from './calls.ts'
 import type { Change, Changed } from './change.ts'
@@ -43,6 +44,14 @@ export interface UploadInit {
   readonly spareBytes: number
   readonly name?: string | undefined
   readonly signal: AbortSignal
+}
+
+function recordsOf(sync: SyncResult | undefined): Pick<Change, 'synced' | 'lastSync'> {
+  if (sync?.job === undefined) return { synced: sync?.path }
+  return {
+    synced: sync.path,
+    lastSync: { destination: digestOf(sync.path), result: digestOf(sync.cid), job: sync.job }
+  }
 }
 
 export class Upload implements TreeUpload {
@@ -130,13 +139,24 @@ export class Upload implements TreeUpload {
     return own.some(({ pin }) => name === undefined || tree !== '' || pin.name === claimNameFor(name))
   }
 
-  async commit(edits: readonly TreeEdit[], releases: readonly CidString[] = [], synced?: string): Promise<TreeVersion> {
+  async commit(
+    edits: readonly TreeEdit[],
+    releases: readonly CidString[] = [],
+    sync?: SyncResult
+  ): Promise<TreeVersion> {
     const all = [...new Set([...releases, ...this.#kept])]
     // A small sync replaces a whole folder with one that shares nearly all its blocks.
     const isSync = all.length === 0 && edits.some((edit) => edit.op === 'put' && edit.overwrite === 'any')
     const maxFreedBytes = isSync ? this.#count.bytes : undefined
     const arrivedBytes = this.#count.bytes - this.#claimedBytes
-    const change = { edits, releases: all, placed: this.#placement.holders, maxFreedBytes, arrivedBytes, synced }
+    const change = {
+      edits,
+      releases: all,
+      placed: this.#placement.holders,
+      maxFreedBytes,
+      arrivedBytes,
+      ...recordsOf(sync)
+    }
     const { root, revision, isCommitted } = await this.#asClaimed(() => this.#init.send(change), true)
     if (!isCommitted) await this.release(all)
     return { root, revision }

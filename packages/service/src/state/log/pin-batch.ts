@@ -44,6 +44,7 @@ import {
 import { DenialWrites } from '../takedown/denial-writes.ts'
 import { performErase } from '../takedown/erase-writes.ts'
 import type { StoredDenials } from '../takedown/stored-denial.ts'
+import { syncsKey } from '../trees/last-syncs.ts'
 import type { StoredTrees } from '../trees/stored-tree.ts'
 import type { BatchAccess } from './batch-access.ts'
 import { FENCE_KEY, moveFence } from './fence.ts'
@@ -131,6 +132,7 @@ export class PinBatch {
     for (const operation of operations) {
       if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
       if (operation.kind === 'owner-count') await this.pins.owners.loadCount(store, operation.owner)
+      if ('syncs' in operation && operation.syncs !== undefined) keys.add(syncsKey(operation.tree))
       this.pins.addKeys(operation, keys)
     }
     await this.#read(store, [...keys])

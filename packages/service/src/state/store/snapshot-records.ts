@@ -20,6 +20,7 @@ import { decodeClaims, hasClaims, hasSuperseded, recordIn } from '../pins/stored
 import { decodePolicy, POLICY_KEY } from '../policy/stored-policy.ts'
 import { chunkKey, decodeChunk } from '../takedown/erase-ops.ts'
 import { decodeDenial, hashOfCid } from '../takedown/stored-denial.ts'
+import { decodeSyncs, syncsKey } from '../trees/last-syncs.ts'
 import { decodePurged, decodeTree, purgedKey, treeKey } from '../trees/stored-tree.ts'
 import { type LevelSnapshot, scan } from './level-store.ts'
 import { RECORD_KINDS, readSnapshot, type StoredRecord } from './snapshot-format.ts'
@@ -39,6 +40,7 @@ import {
   SESSION_PREFIX,
   type StateStore,
   type StoreWrite,
+  SYNCS_PREFIX,
   TOKEN_PREFIX,
   TRASH_PREFIX,
   TREE_PREFIX
@@ -97,6 +99,7 @@ const STORAGE: Record<Exclude<StoredRecord['kind'], 'session'>, Storage> = {
   },
   tree: { prefix: TREE_PREFIX, keysOf: (value) => [treeKey(decodeTree(value).id)] },
   purged: { prefix: PURGED_PREFIX, keysOf: (value) => [purgedKey(decodePurged(value).id)] },
+  syncs: { prefix: SYNCS_PREFIX, keysOf: (value) => [syncsKey(decodeSyncs(value).id)] },
   fence: {
     prefix: FENCE_PREFIX,
     keysOf: (value) => {

@@ -6,6 +6,7 @@
  *   /d/<hex of the multihash>      a denial (`stored-denial.ts`)
  *   /e/<hex of the multihash>/<n>  a chunk of the list of blocks below an erased block (`erase-ops.ts`)
  *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
+ *   /j/<owner>/                    the jobs that have last synced to a tree (`last-syncs.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
  *   /o/<name>                      an owner, with its limits and usage (`stored-owner.ts`)
  *   /p/<hex of the CID>            a pin with its claims (`stored-claims.ts`). Hex sorts like the bytes
@@ -51,6 +52,7 @@ export const DENIAL_PREFIX = '/d/'
 export const ERASED_PREFIX = '/e/'
 export const SERIES_PREFIX = '/f/'
 export const POLICY_PREFIX = '/g/'
+export const SYNCS_PREFIX = '/j/'
 export const NAME_PREFIX = '/n/'
 export const OWNER_PREFIX = '/o/'
 export const PIN_PREFIX = '/p/'

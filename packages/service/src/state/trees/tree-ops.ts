@@ -9,6 +9,7 @@
 
 import * as codec from '../codec.ts'
 import { binaryCid } from '../pins/pin-codec.ts'
+import { lastSync } from './last-syncs.ts'
 import { faultOfRoots, purgedFiles, rootFields, stagedVersion, strictFlag, treeId } from './stored-tree.ts'
 
 /** Limits of one `tree-switch`: the number of edits, and the number of upload claims that it ends. */
@@ -37,7 +38,11 @@ const result = {
   isUnlimited: strictFlag,
   editIds: limitedList('edits', codec.string),
   /** The CIDs whose temporary upload claims end. For the tree of an owner, these are that owner's claims. */
-  releases: limitedList('releases', binaryCid)
+  releases: limitedList('releases', binaryCid),
+  /** The syncs among the edits. The field needs `SAFE_DEFAULTS_LEVEL`. */
+  syncs: codec.trailing(
+    codec.checked(limitedList('edits', lastSync), ({ length }) => length === 0 && 'it has no syncs')
+  )
 }
 
 export const treeCommands = {

@@ -27,6 +27,7 @@ import { keepsAllOf } from '../pins/removed-pin.ts'
 import { policyIn, putPolicy } from '../policy/policy-writes.ts'
 import { NO_RULES } from '../policy/stored-policy.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
+import { syncsKey, withSyncs } from './last-syncs.ts'
 import {
   encodePurged,
   encodeTree,
@@ -221,6 +222,11 @@ export class TreeWrites {
       if (!rootsOf(current).includes(cid)) this.#release(index, treeClaimant(id), cid, successor)
     }
     this.#put(index, tree)
+    if (command.syncs !== undefined) {
+      const record = withSyncs(id, this.#batch.get(syncsKey(id)), command.syncs)
+      this.#batch.set(syncsKey(id), record)
+      this.#batch.chain(index, OUTCOME.tree, record)
+    }
     return undefined
   }
 
@@ -246,6 +252,7 @@ export class TreeWrites {
       this.#owners.leave(index, id, current.outer ?? current.root, Math.max(1, bytes), false)
     }
     this.#batch.set(purgedKey(id), undefined)
+    this.#batch.set(syncsKey(id), undefined)
     this.#put(index, treeIn(new Map(), id))
   }
 

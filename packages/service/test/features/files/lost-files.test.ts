@@ -45,6 +45,7 @@ class Holder {
     rpc: { call: async (_peer: string, _method: unknown) => ({ status: 'pinning', blocks: [] }) }
   } as unknown as Parameters<typeof findLost>[0]
   readonly queue = new TreeQueue({
+    recordsJobs: () => true,
     trees: () => this.trees,
     isLeader: () => true,
     space: new TreeSpace({

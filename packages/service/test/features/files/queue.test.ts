@@ -24,6 +24,7 @@ import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
 import { openEditor, readFolders } from '../../../src/features/files/tree-reader.ts'
 import { TreeSpace } from '../../../src/features/files/tree-space.ts'
 import { Upkeep } from '../../../src/features/files/upkeep.ts'
+import { digestOf } from '../../../src/state/trees/last-syncs.ts'
 import { type StoredTree, treeIn, withEdits } from '../../../src/state/trees/stored-tree.ts'
 import type { TreeOperation } from '../../../src/state/trees/tree-ops.ts'
 
@@ -50,6 +51,8 @@ class Cluster {
   quota = Infinity
   keepMs = 0
   hasLeases = false
+  recordsJobs = true
+  readonly jobs: string[] = []
   fence = 0
   holds = 0
   peers = ['a', 'b']
@@ -98,6 +101,7 @@ class Cluster {
     const revision = tree.revision + 1
     const edits = withEdits(tree.edits, editIds, revision)
     this.trees.set(tree.id, { id: tree.id, revision, current: staged, bytes, expiresAtMs, edits })
+    this.jobs.push(...(operation.syncs ?? []).map(({ job }) => job))
     await this.#step('switched')
     return true
   }
@@ -107,6 +111,7 @@ class Cluster {
     this.queue = new TreeQueue({
       trees: () => this.trees,
       isLeader: () => true,
+      recordsJobs: () => this.recordsJobs,
       space: new TreeSpace({
         add() {},
         async whenSwept() {},
@@ -156,6 +161,20 @@ class Cluster {
 }
 
 describe('the queue of a tree', () => {
+  it('records the job of a sync only with its change, and only at the feature level', async (context) => {
+    const cluster = new Cluster(context)
+    const by = (job: string, change: Change = {}) =>
+      cluster.send({ ...change, lastSync: { destination: digestOf('/a'), result: digestOf('cid'), job } })
+    cluster.recordsJobs = false
+    await by('too early', mkdir('/a'))
+    assert.equal((await by('too early')).isCommitted, false)
+    cluster.recordsJobs = true
+    const sent = [by('refused', mkdir('/a')), by('x'.repeat(129)), by('changing', mkdir('/b'))]
+    assert.deepEqual(await outcomes(sent), ['exists', 'bad-request', 'ok'])
+    await by('idle')
+    assert.deepEqual(cluster.jobs, ['changing', 'idle'])
+  })
+
   it('commits concurrent changes together, and refuses a wrong one alone and as a whole', async (context) => {
     const cluster = new Cluster(context)
     const half: Change = { edits: [...mkdir('/half').edits!, { op: 'rm', path: '/missing' }] }
