@@ -192,6 +192,16 @@ it('tells an owner where purged content stays, at a client that stores nothing',
         `warning: the same content stays in:\n    the tree, at /copy\n    the share ${id}, at /d/a\n`
       ]
     )
+
+    // The client passes the job of a sync to the server, and reads the record from it.
+    const { set, sync, attempt, source } = mirrorAt(client)
+    for (const text of ['one', 'two']) {
+      set('file', text)
+      fs.rmSync(join(tmpdir(), 'cache'), { recursive: true, force: true })
+      await sync('--owner', 'ann', '--job', 'nightly')
+    }
+    set('file', 'three')
+    assert.match((await attempt('sync', '--owner', 'ann', source, '/m')).stderr, /came from job nightly/)
   })
 })
 

@@ -48,7 +48,6 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'>, Consent {
   readonly dryRun?: boolean
   readonly deleteExcluded?: boolean
   readonly allowsSecrets?: boolean
-  readonly maxDelete?: number | undefined
   readonly partBytes?: number
   readonly openBar?: ((totalBytes: number) => Promise<ProgressBar>) | undefined
 }
