@@ -152,7 +152,7 @@ describe('backups on a schedule', () => {
     )
     assert.match(
       (await plain.ctl('doctor')).stdout,
-      /^problem backups .*peer2 leave out the names with their keys and the access tokens/m
+      /^PROBLEM backups .*peer2 leave out the names with their keys and the access tokens/m
     )
   })
 
