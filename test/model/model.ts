@@ -186,6 +186,15 @@ export class Entry {
     this.#changed()
   }
 
+  /** Makes the claim of an upload, which never weakens the claim that the holder has. The upload decides the privacy. */
+  claimByUpload(holder: Holder, claim: Claim): void {
+    const own = this.claims.get(holder)
+    const isLive = own !== undefined && (own.isProtected || own.expiresAtMs > Date.now())
+    // A claim that has just expired may still have counted.
+    if (own !== undefined && !isLive && own.copies > claim.copies) this.mayStay = true
+    this.claim(holder, isLive ? { ...merge([own, claim]), privacy: claim.privacy } : claim)
+  }
+
   /** Ends claims. What they kept goes to the trash. */
   release(...holders: Holder[]): void {
     const { extent: before, privacy } = merge([...this.claims.values()])

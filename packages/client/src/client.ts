@@ -428,14 +428,21 @@ export class QuorateClient {
    * fetch the content afterwards.
    *
    * @param content - a CID, or a path that begins with `/ipfs/`, `/ipns/` or `/ipld/`
+   * @param options - with `merge`, an existing pin keeps the options that `pin` does not have as keys. Otherwise they
+   *   are reset, as in IPFS Cluster
    * @returns the pin as it was submitted
    * @throws {SyntaxError} if `content` is neither a CID nor such a path
    */
-  async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.Pin> {
+  async pin(
+    content: string,
+    pin: Partial<api.PinOptions> = {},
+    { merge = false, ...options }: AbortOptions & api.PinManyQuery = {}
+  ): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
+    const stated = merge ? (Object.keys(pin) as api.PinQuery['stated']) : undefined
     // A plain CID is also sent to the route for paths, because IPFS Cluster ignores `mode` on the route for CIDs.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
-    return await this.#send.object(route, { path }, { ...defaultPinOptions, ...pin }, options)
+    return await this.#send.object(route, { path }, { ...defaultPinOptions, ...pin, stated }, options)
   }
 
   /**

@@ -37,20 +37,18 @@ export function readPrivacyFlags(args: Arguments): Pick<PinOptions, 'private'> {
 
 /** The options that `add` and `pin add` share. */
 export const pinFlags: Record<string, Options> = {
-  name: { alias: 'n', type: 'string', default: '', describe: 'Name of the pin' },
+  name: { alias: 'n', type: 'string', describe: 'Name of the pin' },
   'replication-min': {
     alias: 'rmin',
     type: 'string',
-    default: '0',
     describe: 'Minimum number of copies. -1: all peers; 0: the default of the peer'
   },
   'replication-max': {
     alias: 'rmax',
     type: 'string',
-    default: '0',
     describe: 'Maximum number of copies. -1: all peers; 0: the default of the peer'
   },
-  ...expiryFlag,
+  'expire-in': { type: 'string', describe: 'Unpin after this time, such as 30m, 72h or 7d, or never' },
   metadata: { type: 'string', describe: 'Store key=value with the pin. Can be repeated' },
   protect: { type: 'boolean', describe: 'Let nobody remove the pin until `pin unprotect`' },
   ...privacyFlags,
@@ -75,22 +73,23 @@ export const waitFlags: Record<string, Options> = {
 }
 
 /**
- * Reads the options defined in {@link pinFlags}.
+ * Reads the options defined in {@link pinFlags}. An option that was not given has no key in the result.
  *
  * @throws {CtlError} if a value is invalid
  */
 export function readPinFlags(args: Arguments): Partial<PinOptions> {
-  const allocations = args.text('allocations')
+  const userAllocations = args
+    .text('allocations')
+    .split(',')
+    .filter((id) => id.trim() !== '')
+    .map((id) => parseOption('--allocations', id.trim(), parsePeerId))
   return {
-    name: args.text('name'),
-    replicationFactorMin: args.integer('replication-min'),
-    replicationFactorMax: args.integer('replication-max'),
-    expireAtMs: readExpiry(args),
-    metadata: Object.fromEntries(args.all('metadata').map(splitMetadata)),
-    userAllocations: allocations
-      .split(',')
-      .filter((id) => id.trim() !== '')
-      .map((id) => parseOption('--allocations', id.trim(), parsePeerId)),
+    ...(args.has('name') && { name: args.text('name') }),
+    ...(args.has('replication-min') && { replicationFactorMin: args.integer('replication-min') }),
+    ...(args.has('replication-max') && { replicationFactorMax: args.integer('replication-max') }),
+    ...(args.has('expire-in') && { expireAtMs: args.text('expire-in') === 'never' ? undefined : readExpiry(args) }),
+    ...(args.has('metadata') && { metadata: Object.fromEntries(args.all('metadata').map(splitMetadata)) }),
+    ...(userAllocations.length > 0 && { userAllocations }),
     ...(args.flag('protect') && { protected: true }),
     ...readPrivacyFlags(args)
   }

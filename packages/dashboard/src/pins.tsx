@@ -108,10 +108,14 @@ function PinDialog() {
   const pin = async (values: FormData): Promise<void> => {
     const text = (name: string): string => textOf(values, name)
     const copies = Number(text('copies'))
-    const { cid, warning } = await client.pin(text('content'), {
-      name: text('name'),
-      ...(copies > 0 ? { replicationFactorMin: copies, replicationFactorMax: copies } : {})
-    })
+    const { cid, warning } = await client.pin(
+      text('content'),
+      {
+        ...(text('name') !== '' && { name: text('name') }),
+        ...(copies > 0 && { replicationFactorMin: copies, replicationFactorMax: copies })
+      },
+      { merge: true }
+    )
     if (warning) showNotice(asSentence(warning), true)
     else showNotice('Pinned. The peers fetch the content now.')
     go({ page: 'pins', cid })

@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type AddSource, describeShortfall, routes } from '@quorate/client'
+import { type AddSource, describeShortfall, missedMinimum, routes } from '@quorate/client'
 import { client, uploadClient } from './api.ts'
 import { copyPublicLink } from './content-actions.tsx'
 import { messageOf, showNotice } from './dialog.tsx'
@@ -124,11 +124,13 @@ async function send({ id, name, sources, site, folder, choice, controller: { sig
     const options = { cidVersion: 1, streamChannels: false } as const
     const entries =
       site === undefined
-        ? sender.add(sources, { ...options, name }, { signal })
+        ? sender.add(sources, { ...options, autoName: true, allowFewerCopies: true }, { signal })
         : sender.versions.upload(site, sources, options, { signal })
     let cid = ''
     for await (const entry of entries) {
       cid = entry.cid ?? cid
+      const failure = site === undefined ? missedMinimum(entry) : undefined
+      if (failure !== undefined) throw new Error(failure)
       if (entry.shortfall !== undefined) change(id, { warning: describeShortfall(entry.shortfall) })
     }
     const published = site === undefined ? undefined : await client.versions.publish(site, cid, { signal })

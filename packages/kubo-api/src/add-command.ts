@@ -1,6 +1,6 @@
 /** Implements Kubo's `add` command as an upload to the cluster, whether the IPFS node is Kubo or the embedded node. */
 
-import { describeShortfall, NotEnoughAllocationsError } from '@quorate/client/api'
+import { describeShortfall, missedMinimum, NotEnoughAllocationsError } from '@quorate/client/api'
 import { readUpload, withRootWarning } from '@quorate/http'
 import type { FileStat } from '@quorate/ipfs'
 import { ADD_OPTIONS, addOptionsOf, CLUSTER_ADD_OPTIONS } from './add-options.ts'
@@ -44,11 +44,8 @@ export const addCommands = ({ peer }: CommandParts, kubo?: KuboForwarder): Comma
         if (isStreaming) yield* held.splice(0)
         // Fail if there are fewer copies than the minimum. A Kubo client has no other way to find out, and takes
         // success as proof that its content is safe.
-        if (shortfall?.minimum !== undefined) {
-          throw new NotEnoughAllocationsError(
-            `${cidText(cid!)} has fewer copies than the minimum of ${shortfall.minimum}. ${warning}. It stays pinned, and the peers go on trying`
-          )
-        }
+        const failure = missedMinimum({ cid: cid && cidText(cid), shortfall })
+        if (failure !== undefined) throw new NotEnoughAllocationsError(failure)
       }
       yield* held
     }

@@ -29,7 +29,7 @@ export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands
         const line = JSON.parse(text) as StoredLine
         const cid = line.Key ?? line.Cid?.['/'] ?? line.Root?.Cid['/']
         if (cid !== undefined && isPinned && !line.Root?.PinErrorMsg)
-          await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal })
+          await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal, upload: 'keep-name' })
         yield line
       }
     }

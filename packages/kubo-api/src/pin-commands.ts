@@ -50,6 +50,8 @@ export function pinCommands(parts: CommandParts): Commands {
             throw new IpfsRequestError(`pin: ${cid} already pinned recursively`, 'bad-request')
           if (call.isOffline) await blocksOf(connector, call).read(parseCid(cid))
         }
+        // An existing pin keeps its other options, except for an expiry: to Kubo's clients, every pin is permanent.
+        const stated = ['mode', 'expireAtMs', ...(options.name === '' ? [] : (['name'] as const))] as const
         async function pinAll() {
           const [pins, warnings]: [string[], string[]] = [[], []]
           for (const cid of cids) {
@@ -57,7 +59,7 @@ export function pinCommands(parts: CommandParts): Commands {
             const pin = await peer.pins.pinPath(
               `/ipfs/${cid}`,
               { ...defaultPinOptions, name: options.name, mode },
-              { signal, warn: (message) => warnings.push(message) }
+              { signal, stated, warn: (message) => warnings.push(message) }
             )
             pins.push(pin.cid)
           }

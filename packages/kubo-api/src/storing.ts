@@ -86,7 +86,8 @@ export async function storeBlock(
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal, isPublic })
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic })
   try {
-    if (isPinned) await peer.pins.pin(cid.toString(), { ...defaultPinOptions, private: false }, { signal })
+    if (isPinned)
+      await peer.pins.pin(cid.toString(), { ...defaultPinOptions, private: false }, { signal, upload: 'keep-name' })
     else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
   } finally {
     stored.release()

@@ -64,6 +64,8 @@ export interface AddCall extends WarnOptions {
    * measured size of the upload, and is given only for an owner's upload.
    */
   readonly pinRoot?: (root: CidString, options: PinOptions, bytes?: number) => Promise<Pin>
+  /** Whether an existing pin keeps its name even if the upload has one, because a visitor has chosen that name. */
+  readonly keepsName?: boolean
   /** Takes control of an owner's upload. The owner's view of the peer sets it. */
   readonly handler?: UploadHandler
 }

@@ -13,7 +13,7 @@ import type {
   TrashSelection
 } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
-import type { PageOptions, PinsetChange, ReadConsistency, RemovalOptions, WarnOptions } from './pins.ts'
+import type { PageOptions, PinsetChange, ReadConsistency, RemovalOptions, UploadMerge, WarnOptions } from './pins.ts'
 import type { TrashEntry } from './trash.ts'
 
 /**
@@ -99,6 +99,8 @@ export interface OwnerRequest extends PinRequest {
    * exceed `maxPins` by one.
    */
   readonly replaces?: CidString | undefined
+  /** Set if the request comes from an upload. It cannot be combined with `replaces` or `isUnpinned`. */
+  readonly upload?: UploadMerge | undefined
 }
 
 /**

@@ -161,6 +161,12 @@ export interface PinsetRequest extends PinRequest {
   readonly part?: PinPart | undefined
 }
 
+/**
+ * Says that a request comes from an upload, which is merged with the claimant's existing claim and never weakens it.
+ * With `rename`, the request's name replaces the name of that claim.
+ */
+export type UploadMerge = 'keep-name' | 'rename'
+
 export interface ClaimOptions extends WarnOptions {
   /**
    * The claimant whose claims the call changes. On a client, the only allowed value is `upload`.
@@ -168,6 +174,8 @@ export interface ClaimOptions extends WarnOptions {
    * @default the operators
    */
   readonly claimant?: Claimant
+  /** Only for the claims of the operators. */
+  readonly upload?: UploadMerge | undefined
 }
 
 export interface WarnOptions extends AbortOptions {
@@ -181,6 +189,9 @@ export interface PinCall extends RemovalOptions, WarnOptions {
    * (decision 0071).
    */
   readonly replaces?: CidString | undefined
+  /** The options that the request changes, as in `PinRequest`. Without this and `upload`, it replaces all options. */
+  readonly stated?: PinRequest['stated']
+  readonly upload?: UploadMerge | undefined
 }
 
 /** A *fence* limits how long a write may rely on the leases of its holders (decision 0100). */
@@ -298,7 +309,7 @@ export interface PinsApi {
    * Pins the CIDs of a bulk request while its lines are still arriving. Yields the results in the order of the lines.
    */
   pinMany(lines: AsyncIterable<readonly PinLine[]>, call?: AbortOptions): AsyncIterable<readonly PinAnswer[]>
-  pinPath(path: string, options: PinOptions, call?: WarnOptions): Promise<Pin>
+  pinPath(path: string, options: PinOptions, call?: PinCall): Promise<Pin>
   unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
   unpinPath(path: string, call?: RemovalOptions): Promise<Pin>
   protect(cid: CidString, isProtected: boolean, call?: WarnOptions): Promise<Pin>

@@ -78,9 +78,9 @@ describe('blocked ports', { skip: await skipWithoutFirewall() }, () => {
     const { code, stdout, stderr } = await c.attempt('head -c 200000 /dev/urandom > file && quorate-ctl add -Q file', {
       timeoutMs: DOCTOR_MS
     })
-    assert.equal(code, 0)
+    assert.equal(code, 4)
     assert.match(stdout, /^Qm\w+\n$/)
-    assert.match(stderr, /^warning: 1 of 4 copies is confirmed: /)
+    assert.match(stderr, /fewer copies than the minimum of 3\. 1 of 4 copies is confirmed: /)
     assert.match(
       stderr,
       /a has none, because a cannot reach the IPFS port of c at 10\.0\.0\.3:4001: connection refused/

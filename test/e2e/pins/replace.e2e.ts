@@ -32,7 +32,7 @@ before(async () => {
 })
 after(() => cleanUp(peers))
 
-async function post(url: string, body?: FormData | string, token?: string) {
+async function post(url: string, body?: FormData | Buffer<ArrayBuffer> | string, token?: string) {
   const headers = token === undefined ? {} : { Authorization: `Bearer ${token}` }
   const response = await fetch(url, { method: 'POST', headers, ...(body && { body }) })
   // biome-ignore lint/suspicious/noExplicitAny: the answers of several APIs
@@ -288,26 +288,67 @@ it('gives a pinned target no expiry and no fewer copies, unless the caller state
   }
   assert.equal((await succeed(client, 'pin', 'update', old, target)).stderr, '')
   assert.deepEqual(await options(), [-1, 0, false])
-  const stated = await admin.pin(target, { ...weak, replicationFactorMax: 0, pinUpdate: old })
+  await admin.pin(target, { ...weak, replicationFactorMax: 0, pinUpdate: old })
   assert.deepEqual(await options(), [1, 1, true])
-  assert.match(stated.warning!, /now expires at .*had no expiry before.*now has 1 copy, and had a copy on every peer/)
   await admin.pin(target)
   assert.equal((await proxy(`pin/update?arg=${old}&arg=${target}`)).status, 200)
   assert.deepEqual(await options(), [-1, 0, false])
 })
 
-it('warns if pinning again adds an expiry or takes copies away, and if an expired pin loses its protection', async () => {
-  const cid = inlineCid(3)
-  assert.equal((await succeed(client, 'pin', 'add', cid)).stderr, '')
-  assert.match((await succeed(client, 'pin', 'add', cid, '-r', '1')).stderr, /^warning: .* now has 1 copy/)
-  const [line] = await Array.fromAsync(admin.pinMany([{ cid, expireAtMs: Date.now() + 3_600_000 }]))
-  assert.match(line!.warning!, /now expires/)
-  for (const api of [admin, (await ownerWith('again', 0)).api]) {
-    const file = [{ path: 'file', content: block() }]
-    assert.equal((await Array.fromAsync(api.add(file))).at(-1)!.warning, undefined)
-    const again = await Array.fromAsync(api.add(file, { expireAtMs: Date.now() + 3_600_000 }))
-    assert.match(again.at(-1)!.warning!, /now expires/)
+/** What a user has chosen for a pin. */
+async function optionsOf(cid: string, api = admin) {
+  const { name, metadata, replicationFactorMax, expireAtMs } = (await api.allocation(cid)).pin
+  return [name, metadata, replicationFactorMax, expireAtMs !== undefined]
+}
+
+it('lets no upload weaken a pin', async () => {
+  const strong = { name: 'mine', metadata: { team: 'web' }, replicationFactorMin: 2, replicationFactorMax: 2 }
+  const weak = { expireAtMs: Date.now() + 3_600_000, replicationFactorMin: 1, replicationFactorMax: 1 }
+  const owner = await ownerWith('again', 0)
+  for (const [api, token] of [[admin], [owner.api, owner.token]] as const) {
+    const content = block()
+    const cid = rawCid(content)
+    const add = async (options: object) =>
+      (await Array.fromAsync(api.add([{ path: 'file', content }], { cidVersion: 1, rawLeaves: true, ...options }))).at(
+        -1
+      )!
+    assert.equal((await add(strong)).warning, undefined)
+    assert.match(
+      (await add({ ...weak, autoName: true })).warning!,
+      /does not expire and keeps its higher number of copies/
+    )
+    assert.deepEqual(await optionsOf(cid, api), ['mine', { team: 'web' }, 2, false])
+    await add({ ...weak, name: 'new', metadata: { team: 'other', more: 'yes' } })
+    const metadata = { team: 'web', more: 'yes' }
+    assert.deepEqual(await optionsOf(cid, api), ['new', metadata, 2, false])
+    const { url } = await api.uploadUrl({})
+    assert.equal((await post(`${url}?name=visitor&cid-version=1`, Buffer.from(content))).json.cid, cid)
+    for (const command of ['add?cid-version=1', 'block/put?pin=true'])
+      assert.equal((await proxy(command, content, token)).status, 200)
+    assert.deepEqual(await optionsOf(cid, api), ['new', metadata, -1, false])
   }
+})
+
+it('changes only the options that a pin request gives, unless it replaces them', async () => {
+  const cid = inlineCid(5)
+  const pin = (...flags: string[]) => succeed(client, 'pin', 'add', cid, '--no-status', ...flags)
+  await admin.pin(cid, { name: 'a', metadata: { k: 'v' }, expireAtMs: Date.now() + 3_600_000 })
+  await pin('-r', '2')
+  assert.deepEqual(await optionsOf(cid), ['a', { k: 'v' }, 2, true])
+  await pin('--expire-in', 'never', '--name', '')
+  assert.deepEqual(await optionsOf(cid), ['', { k: 'v' }, 2, false])
+  await admin.pin(cid, { name: 'b', expireAtMs: Date.now() + 3_600_000 }, { merge: true })
+  assert.equal((await proxy(`pin/add?arg=${cid}`)).status, 200)
+  assert.equal((await post(`http://127.0.0.1:${ports.pinning}/pins`, JSON.stringify({ cid }))).status, 202)
+  assert.deepEqual(await optionsOf(cid), ['b', { k: 'v' }, 2, false])
+  await pin('--replace', '--name', 'c')
+  assert.deepEqual(await optionsOf(cid), ['c', {}, -1, false])
+  await admin.pin(cid)
+  assert.deepEqual(await optionsOf(cid), ['', {}, -1, false])
+})
+
+it('warns if an expired pin loses its protection', async () => {
+  const cid = inlineCid(3)
   await admin.pin(cid, { protected: true, expireAtMs: Date.now() + 2000 })
   await admin.pin(inlineCid(4), { expireAtMs: Date.now() + 3000 })
   await until('a later pin has expired', async () => !(await allocationsOf(client)).has(inlineCid(4)))

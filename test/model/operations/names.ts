@@ -104,7 +104,7 @@ export const nameOperations: Operations = {
         'unpinned',
         `${name} is not the current version`
       )
-      entry.claim('version', await claimOn(world, entry, claim))
+      entry.claimByUpload('version', await claimOn(world, entry, claim))
       entry.store(ALL)
       dropVersions(world, list)
       await afterMending(world, entry)

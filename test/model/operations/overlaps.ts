@@ -122,7 +122,9 @@ export const overlapOperations: Operations = {
       )
       const shard = args.shard && { shard: true, shardSizeBytes: 2 ** 20 }
       entry.expose()
-      const adding = collect(cluster.client(args.at).add(slow, { ...encoding, ...options, ...shard }))
+      const adding = collect(
+        cluster.client(args.at).add(slow, { ...encoding, ...options, ...shard, allowFewerCopies: true })
+      )
       await Promise.race([paused.promise, adding.catch(() => undefined)])
       try {
         const hasBegun = async () => (await Promise.all(blocks.map((block) => peer.has(block.cid)))).some(Boolean)
@@ -138,7 +140,7 @@ export const overlapOperations: Operations = {
         return true
       }
       demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
-      entry.claim('operator', args.shard ? claim : await claimOfUpload(world, entry, claim))
+      entry.claimByUpload('operator', args.shard ? claim : await claimOfUpload(world, entry, claim))
       entry.store(ALL)
       return true
     }

@@ -4,7 +4,7 @@ import { ApiError, type OwnerLimits, type PinOptions, type QuorateClient } from 
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { afterMending, hasLostShard, isObtainable, untilStored } from '../copies.ts'
 import { UNFETCHABLE } from '../items.ts'
-import { ALL, type Claim, commonPrivacy, type Entry, ONE_COPY, ROOT } from '../model.ts'
+import { ALL, type Claim, commonPrivacy, type Entry, merge, ONE_COPY, ROOT } from '../model.ts'
 import { allowShardsToStay, checkOwners, claimOf, usageOf } from '../owners.ts'
 import type { Args } from '../script.ts'
 import { privacyOfPin } from '../strangers.ts'
@@ -81,7 +81,7 @@ function excess({ world, owner, entry }: Acting, bytes: number, isPin: boolean):
  */
 async function ask(
   acting: Acting,
-  use: 'pin' | 'upload',
+  use: 'pin' | 'add' | 'upload',
   args: Args,
   privacy: Claim['privacy'],
   send: (options: Partial<PinOptions>) => Promise<unknown>
@@ -91,7 +91,7 @@ async function ask(
   const { options, claim: asked } = pinOptions(world, args)
   const { maxCopies } = world.owners.get(owner)!
   const claim: Claim = use === 'upload' ? ONE_COPY : maxCopies > 0 && !args.copies ? { ...asked, copies: 1 } : asked
-  const { must, may } = excess(acting, entry.bytes(claim.extent), use === 'pin')
+  const { must, may } = excess(acting, entry.bytes(claim.extent), use !== 'upload')
   const isInvalid =
     (maxCopies > 0 && (options.replicationFactorMax ?? 0) > maxCopies) ||
     (use === 'pin' && claim.extent < (entry.holding(owner).pin?.extent ?? 0))
@@ -108,7 +108,9 @@ async function ask(
   )
   if (!isAccepted) return false
   if (must || isInvalid) throw new Violation('over-limit', `${owner} has got ${entry.item.name}`, true)
-  entry.claimFor(owner, use, { ...claim, privacy })
+  // An upload never weakens the owner's pin.
+  const own = use === 'add' ? entry.holding(owner).pin : undefined
+  entry.claimFor(owner, use === 'upload' ? use : 'pin', { ...merge([own ?? claim, claim]), privacy })
   return true
 }
 
@@ -182,7 +184,7 @@ export const ownerOperations: Operations = {
     if (noPin && (await hasLostShard(acting.world, entry))) return false
     const how = { noPin, ...(args.car && { format: 'car' as const }) }
     const send = (options: Partial<PinOptions>) => upload(client, entry, { ...options, ...how })
-    if (!(await ask(acting, noPin ? 'upload' : 'pin', noPin ? {} : args, 'public', send))) return true
+    if (!(await ask(acting, noPin ? 'upload' : 'add', noPin ? {} : args, 'public', send))) return true
     // No peer is promised to have blocks without a pin when the answer comes.
     if (noPin) await untilStored(acting.world, entry)
     else entry.store(ALL)

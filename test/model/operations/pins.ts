@@ -40,8 +40,10 @@ export async function upload(client: QuorateClient, entry: Entry, options: Parti
   const { sources, encoding, blocks, cid } = entry.item
   if (!options.private) entry.expose()
   const isCar = options.format === 'car'
+  // As `quorate-ctl add` does, ask for the root even if copies are missing. Its `shortfall` is checked instead.
+  const asked = { ...options, allowFewerCopies: true }
   const added = await collect(
-    isCar ? client.add(car(entry, blocks), options) : client.add(sources, { ...encoding, ...options })
+    isCar ? client.add(car(entry, blocks), asked) : client.add(sources, { ...encoding, ...asked })
   )
   demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
   return added.at(-1)!
@@ -109,7 +111,7 @@ export const pinOperations: Operations = {
     },
     async run(world, args) {
       const entry = await world.entry(args.item)
-      // Adding again repairs content and replaces options, which would hide many faults if it were frequent.
+      // Adding again repairs content and strengthens options, which would hide many faults if it were frequent.
       if (args['if-new'] && entry.mayBePinned && entry.owed === ALL) return false
       const { options, claim } = pinOptions(world, args)
       const how: Partial<AddOptions> = {
@@ -126,7 +128,7 @@ export const pinOperations: Operations = {
       const sending = args.parted && !args.shard ? uploadInParts : upload
       const send = async () => (await sending(world.cluster.client(args.at), entry, { ...options, ...how }))!
       if (await world.request(mayRefuse, () => (world.isCollecting ? watchUpload(world, entry, send) : send()))) {
-        entry.claim('operator', args.shard ? claim : await claimOfUpload(world, entry, claim))
+        entry.claimByUpload('operator', args.shard ? claim : await claimOfUpload(world, entry, claim))
         entry.store(ALL)
       } else world.mayHaveLeftovers ||= args.shard !== undefined
       return true
@@ -164,12 +166,13 @@ export const pinOperations: Operations = {
       if (entry.item.blocks.length < 3 || !world.cluster.isWhole) return false
       const { options, claim } = pinOptions(world, args)
       const client = world.cluster.client(args.at)
-      const send = () => collect(client.add(car(entry, entry.part(number)), { ...options, format: 'car' }))
+      const send = () =>
+        collect(client.add(car(entry, entry.part(number)), { ...options, format: 'car', allowFewerCopies: true }))
       world.mayHaveLeftovers = true
       entry.expose()
       if (!(await world.request(entry.mayBePinned || lacksPeers(world, entry, claim), send))) return true
       const parts = new Set([...entry.parts, number])
-      entry.claim('operator', claim)
+      entry.claimByUpload('operator', claim)
       if (parts.size === 3) entry.store(ALL)
       else for (const part of parts) entry.parts.add(part)
       return true

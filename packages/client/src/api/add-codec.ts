@@ -20,12 +20,30 @@ const shortfall = {
   lacksBlocks: s.optional(s.orUndefined(s.boolean))
 }
 /** Reports that uploaded content has fewer copies than it should. */
-export interface Shortfall extends s.Shape<typeof shortfall> {}
+export interface Shortfall extends s.Shape<typeof shortfall> {
+  /**
+   * True if the pin is for every peer, and misses its minimum only because holders are down. It is known only inside
+   * the peer.
+   */
+  readonly isExcused?: boolean
+}
 const shortfallCodec: Codec<Shortfall> = s.object('added.shortfall', shortfall)
 
 /** Says how many copies added content has, and why the others are missing. */
 export const describeShortfall = ({ copies, wanted, causes }: Shortfall): string =>
   `${copies} of ${wanted} copies ${copies === 1 ? 'is' : 'are'} confirmed: ${causes.join('; ')}`
+
+/** Returns why an upload has failed if its root has fewer copies than the minimum, and otherwise undefined. */
+export const missedMinimum = ({
+  cid,
+  shortfall
+}: {
+  readonly cid: string | undefined
+  readonly shortfall?: Shortfall | undefined
+}): string | undefined =>
+  shortfall?.minimum === undefined
+    ? undefined
+    : `${cid} has fewer copies than the minimum of ${shortfall.minimum}. ${describeShortfall(shortfall)}. It stays pinned, and the peers go on trying`
 
 const addedOutput = {
   name: s.text,
@@ -39,7 +57,7 @@ const addedOutput = {
    * copies.
    */
   shortfall: s.optional(shortfallCodec),
-  /** Set on the root if the content was already pinned and this upload gave it an earlier expiry or fewer copies. */
+  /** Set on the root if the content was already pinned and has kept an option that the upload would have weakened. */
   warning: s.optional(s.text),
   /** Set on the last item of an upload into a tree: the version of the tree that has the upload. */
   tree: s.optional(treeVersionCodec)

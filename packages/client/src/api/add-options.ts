@@ -40,6 +40,8 @@ export interface AddOptions extends PinOptions {
    * Cluster leaves the name empty.
    */
   readonly autoName?: boolean | undefined
+  /** Lets the upload succeed even if it has fewer copies than its minimum. The root then has a `shortfall`. */
+  readonly allowFewerCopies?: boolean | undefined
   /** Only computes the CIDs. Nothing is stored or pinned. */
   readonly onlyHash?: boolean | undefined
   /** Embeds each block of at most `inlineLimitBytes` directly in its CID. */
@@ -207,6 +209,7 @@ export function readAddOptions(query: URLSearchParams, nowMs = Date.now()): AddO
     ...more,
     ...readPinOptions(query, nowMs),
     ...(booleanParameter(query, 'auto-name', false) && { autoName: true }),
+    ...(booleanParameter(query, 'allow-fewer-copies', false) && { allowFewerCopies: true }),
     // Added content is always pinned recursively.
     mode: 'recursive',
     pinUpdate: undefined,
@@ -229,6 +232,7 @@ export function writeAddOptions(options: AddOptions): URLSearchParams {
   query.delete('mode')
   const defaults = addDefaultsOf(options.profile)
   if (options.autoName === true) query.set('auto-name', 'true')
+  if (options.allowFewerCopies === true) query.set('allow-fewer-copies', 'true')
   if (options.profile !== undefined) query.set('profile', options.profile)
   for (const option of ['layout', 'chunker', 'hash', 'format'] as const) {
     if (options[option] !== defaults[option]) query.set(option, options[option])

@@ -48,6 +48,7 @@ export { changedPinCodec, checkPinDepth, type Pin, type PinOptions, pinCodec } f
 export * from './pin-limits.ts'
 export * from './pin-many-codec.ts'
 export { defaultPinOptions, pinOptionsQuery, readPinOptions, writePinOptions } from './pin-options.ts'
+export type { PinQuery } from './pin-query.ts'
 export { defaultPinSearch, type PinPage, type PinSearch, pinPageCodec, pinSearchQuery } from './pin-search.ts'
 export * from './policy-codec.ts'
 export * from './privacy.ts'

@@ -120,7 +120,7 @@ const pinAnswer = {
   cid: s.converted(s.unlessBlank(s.cid), (found) => found ?? ''),
   /** Why the pin was refused. Empty if it was accepted. */
   error: s.omitEmpty(s.text),
-  /** Set if the CID was already pinned and this line gave it an earlier expiry or fewer copies. */
+  /** Set if the pin did not get the privacy that the line expects. */
   warning: s.optional(s.text)
 }
 /** The answer to one line of `POST /pins`. */

@@ -9,6 +9,7 @@ import {
   addedOutputsCodec,
   describeShortfall,
   mayNeedSmallerParts,
+  missedMinimum,
   parseTreePath,
   refusesExtendedOptions,
   usesRawLeaves
@@ -118,6 +119,8 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
     onlyHash: args.has('only-hash') ? args.flag('only-hash') : undefined,
     format,
     local: args.flag('local'),
+    // The command judges the copies itself, after it has printed the CID.
+    allowFewerCopies: true,
     recursive: args.flag('recursive'),
     hidden: args.flag('hidden'),
     wrapWithDirectory,
@@ -177,6 +180,7 @@ export const command: Command = {
       describe: 'Also put it at this path in the tree, or into this folder if the path ends with a slash. See --no-pin'
     },
     wait: { type: 'boolean', describe: 'Wait until enough peers have pinned the content' },
+    'allow-fewer-copies': { type: 'boolean', describe: 'Succeed even with fewer copies than the minimum' },
     'wait-timeout': waitFlags['wait-timeout'] as object,
     'wrap-with-directory': { alias: 'w', type: 'boolean', describe: 'Wrap the added files in a directory' },
     format: { type: 'string', default: 'unixfs', describe: 'unixfs for files, or car for the blocks of a CAR file' },
@@ -275,11 +279,23 @@ export const command: Command = {
       bar?.clear()
     }
     if (root?.warning !== undefined) await context.warn(root.warning)
-    if (root?.shortfall?.lacksBlocks === true && root.shortfall.minimum === undefined) {
+    const lacksBlocks = root?.shortfall?.lacksBlocks === true
+    // Sharded content has no holders of its own to wait for. Its shards have had their time when the root is reported.
+    const pin =
+      waits && !lacksBlocks && root?.cid
+        ? (await context.client.allocation(root.cid, { signal: context.signal })).pin
+        : undefined
+    const awaited = pin?.type === 'meta-pin' ? undefined : pin
+    const failure = root && awaited === undefined && !args.flag('allow-fewer-copies') && missedMinimum(root)
+    if (failure)
+      throw new CtlError(`${printable(failure)}. See quorate-ctl doctor, or accept this with --allow-fewer-copies`, {
+        exitCode: exitCodes.incomplete
+      })
+    if (lacksBlocks) {
       // There is nothing to wait for either, until another part completes the DAG.
       if (args.flag('partial')) return
       throw new CtlError(
-        `${root.shortfall.causes[0]}. The uploaded blocks are kept for 7 days. If the file is one of several parts, add --partial`,
+        `${root?.shortfall?.causes[0]}. The uploaded blocks are kept for 7 days. If the file is one of several parts, add --partial`,
         { exitCode: exitCodes.incomplete }
       )
     }
@@ -287,13 +303,8 @@ export const command: Command = {
       const advice = 'The content stays pinned, and the peers go on trying. See quorate-ctl doctor'
       await context.warn(`${printable(describeShortfall(root.shortfall))}. ${advice}`)
     }
-    if (waits && root?.cid !== undefined) {
-      const { pin } = await context.client.allocation(root.cid, { signal: context.signal })
-      // Sharded content needs no waiting, because its shards already have their copies by the time the root is
-      // reported.
-      if (pin.type === 'meta-pin') return
-      await waitForCopies(context, root.cid, 'pinned', pin.replicationFactorMin, timeoutMs)
-    }
+    if (awaited !== undefined)
+      await waitForCopies(context, awaited.cid, 'pinned', awaited.replicationFactorMin, timeoutMs)
   }
 }
 

@@ -5,20 +5,19 @@ import type { Command } from '../command.ts'
 import { checkWaitFlags, finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
 
 export const command: Command = {
-  examples: ['pin add --name report $CID', 'pin add --replication 3 --wait $CID'],
+  examples: ['pin add --name report $CID', 'pin add --replication 3 --wait $CID', 'pin add --expire-in never $CID'],
   options: {
     replication: {
       alias: 'r',
       type: 'string',
-      default: '0',
       describe: 'Sets both --replication-min and --replication-max'
     },
     ...pinFlags,
     mode: {
       type: 'string',
-      default: 'recursive',
-      describe: 'recursive: the block and all blocks below it; direct: only the block'
+      describe: 'recursive: the block and all blocks below it, which is the default; direct: only the block'
     },
+    replace: { type: 'boolean', describe: 'Reset the options of an existing pin that are not given' },
     follow: { type: 'boolean', describe: 'For /ipns/…: replace the pin whenever the name changes' },
     ...waitFlags
   },
@@ -27,16 +26,16 @@ export const command: Command = {
   run: async (args, context) => {
     checkWaitFlags(args)
     const content = readContent(args.operands[0] ?? '')
-    const mode = args.choice('mode', ['recursive', 'direct'])
+    const mode = args.has('mode') && { mode: args.choice('mode', ['recursive', 'direct']) }
     const options = readPinFlags(args)
     const both = args.integer('replication')
-    const replication = both === 0 ? {} : { replicationFactorMin: both, replicationFactorMax: both }
+    const factors = { replicationFactorMin: both, replicationFactorMax: both }
     const { client, signal } = context
-    const request = { ...options, ...replication, mode } as const
+    const request = { ...(args.has('replication') && factors), ...options, ...(both !== 0 && factors), ...mode }
     if (args.flag('follow')) checkFollowed(content)
     const pin = args.flag('follow')
       ? await client.follows.add(content, request, { signal })
-      : await client.pin(content, request, { signal })
+      : await client.pin(content, request, { signal, merge: !args.flag('replace') })
     await finishChange(args, context, pin, 'pinned')
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { createReadStream } from 'node:fs'
-import { defaultPinOptions, encodeJson, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
+import { defaultPinOptions, encodeJson, type PinRequest, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
 import { hasShareMarks, isPrivateByDefault, shareMarks, withoutShareMarks } from '@quorate/client/api'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
@@ -28,8 +28,10 @@ export const command: Command = {
   run: async (args, context) => {
     const { client, io, json, signal } = context
     const [path = '-'] = args.operands
-    const options = { ...defaultPinOptions, ...readPinFlags(args) }
-    const request = new ListRequest(JSON.parse(encodeJson(pinRequestCodec.encode({ cid: '', options }))))
+    const given = readPinFlags(args)
+    const options = { ...defaultPinOptions, ...given }
+    const stated = Object.keys(given) as PinRequest['stated']
+    const request = new ListRequest(JSON.parse(encodeJson(pinRequestCodec.encode({ cid: '', options, stated }))))
     let [pinned, refused, linksOff] = [0, 0, 0]
     const shares = new Set<string>()
     for await (const received of client.pinMany(request.lines(path), { signal, merge: true })) {

@@ -5,6 +5,7 @@ import {
   type ContentEntry,
   describeShortfall,
   mayNeedSmallerParts,
+  missedMinimum,
   type PlaceFileOptions
 } from '@quorate/client'
 import { client } from '../api.ts'
@@ -61,7 +62,7 @@ function choicesFor(sources: readonly AddSource[], { type, cid }: ContentEntry):
 /** Resolves with the CID of the result, or with the choices if the name is taken and the user must decide. */
 export async function uploadToTree(
   upload: TreeUpload
-): Promise<{ cid: string; warning: string } | { choices: readonly Choice[]; error: string }> {
+): Promise<{ cid: string; error: string; warning: string } | { choices: readonly Choice[]; error: string }> {
   const { folder, name, sources, choice, signal } = upload
   const inTheWay = await find(folder + name, signal)
   // Users often open a folder before they upload its namesake, and do not want one inside the other.
@@ -77,7 +78,7 @@ export async function uploadToTree(
     }
   }
   const skipped: string[] = []
-  let [doneBytes, shortfall, cid] = [0, '', '']
+  let [doneBytes, shortfall, cid, error] = [0, '', '', '']
   const onProgress = (bytes: number): void => upload.onProgress(doneBytes + bytes)
 
   /**
@@ -86,7 +87,7 @@ export async function uploadToTree(
    */
   async function add(path: string, some: readonly AddSource[], placing: PlaceFileOptions, isWhole = false) {
     const bytes = contentBytes(some)
-    const options = { cidVersion: 1, streamChannels: false, ...placing } as const
+    const options = { cidVersion: 1, streamChannels: false, allowFewerCopies: true, ...placing } as const
     const send = () =>
       sendSized({
         bytes: requestBytes(some),
@@ -96,6 +97,7 @@ export async function uploadToTree(
         send: async (sender, own) => {
           const last = (await Array.fromAsync(sender.files.add(path, some, options, { signal: own }))).at(-1)
           if (last?.shortfall !== undefined) shortfall = describeShortfall(last.shortfall)
+          error ||= (last && missedMinimum(last)) ?? ''
           cid = last?.cid ?? ''
           doneBytes += bytes
         }
@@ -164,5 +166,5 @@ export async function uploadToTree(
   cid ||= (await client.files.stat(folder + name, { signal })).cid
   const skips =
     skipped.length > 0 ? `Skipped ${counted(skipped.length, 'existing name')}: ${shortName(skipped.join(', '))}` : ''
-  return { cid, warning: `${skips} ${shortfall}`.trim() }
+  return { cid, error, warning: `${skips} ${shortfall}`.trim() }
 }

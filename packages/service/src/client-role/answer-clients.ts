@@ -215,15 +215,24 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
       fence: await pins.fences?.next({ signal })
     }
   })
-  handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, replaces, by }, { peer, signal }) => {
+  handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, by, ...request }, { peer, signal }) => {
     const { warnings, warn } = collectWarnings()
-    const pin = await pins.pin(cid, options, { signal, stamp, replaces, warn, by: by ?? `peer ${nameOfPeer(peer)}` })
+    const { replaces, stated, upload } = request
+    const pin = await pins.pin(cid, options, {
+      signal,
+      stamp,
+      replaces,
+      stated,
+      upload,
+      warn,
+      by: by ?? `peer ${nameOfPeer(peer)}`
+    })
     const stored = again ? await pins.get(cid) : undefined
     return withIndex({ pin: encodePin(stored ?? pin), warnings })
   })
-  handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
+  handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, upload, stamp }, { signal }) => {
     const { warnings, warn } = collectWarnings()
-    const results = await pins.pinMany(requests, { signal, stamp, warn, ...(isUpload && { claimant: UPLOAD }) })
+    const results = await pins.pinMany(requests, { signal, stamp, upload, warn, ...(isUpload && { claimant: UPLOAD }) })
     const refusals = results.flatMap((error, at) =>
       error === undefined ? [] : [{ at, code: String(errorCode(error) ?? ''), message: error.message }]
     )

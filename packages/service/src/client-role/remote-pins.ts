@@ -137,11 +137,15 @@ export class RemotePins implements Pins {
     return this.#parts.seen.pinCount
   }
 
-  async pin(cid: CidString, options: PinOptions, { replaces, warn, ...call }: PinCall = {}): Promise<Pin> {
+  async pin(
+    cid: CidString,
+    options: PinOptions,
+    { replaces, stated, upload, warn, ...call }: PinCall = {}
+  ): Promise<Pin> {
     const { rpc, seen } = this.#parts
     const { pin, warnings } = await this.#parts.retryWrite('pin', call, async (server, stamp, again, limits) => {
       try {
-        const request = { cid, options, stamp, again, after: seen.index, replaces, by: call.by }
+        const request = { cid, options, stamp, again, after: seen.index, replaces, by: call.by, stated, upload }
         return await rpc.call(server, methods.pin, request, limits)
       } catch (error) {
         // A server validates the request before it checks for a duplicate. So if it refuses a retry, the earlier
@@ -156,7 +160,12 @@ export class RemotePins implements Pins {
   async pinMany(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<readonly (Error | undefined)[]> {
     const isUpload = call.claimant === UPLOAD
     return await inBatches(requests, MAX_PINS_AT_ONCE, async (some) => {
-      const { refusals, warnings } = await this.#parts.write('pin', methods.pinMany, { requests: some, isUpload }, call)
+      const { refusals, warnings } = await this.#parts.write(
+        'pin',
+        methods.pinMany,
+        { requests: some, isUpload, upload: call.upload },
+        call
+      )
       for (const warning of warnings) call.warn?.(...warning)
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
       return some.map((_, at) => errors.get(at))

@@ -28,7 +28,7 @@ import { resolvePath } from '../pins/requests/resolve-path.ts'
 import { PARTS_UNTIL } from '../state/pins/marks.ts'
 import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
-import { TopNames, withDefaultName } from './upload/default-name.ts'
+import { mergeOf, optionsOfRoot, TopNames } from './upload/default-name.ts'
 import type { ShardedUploads } from './upload/sharded-uploads.ts'
 
 /**
@@ -135,7 +135,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, handler, warn, difference, encoded, ...call }: AddCall
+    { onBlock: watch, pinRoot, handler, warn, keepsName, difference, encoded, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -155,7 +155,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const mayLag = (pinRoot ?? handler ?? difference) === undefined && this.#mayLag(options)
     await Promise.all([this.#askIpfs(call), options.noPin || mayLag ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
-      yield* this.#parts.sharded.add(files, options, { ...call, denyList }, names)
+      yield* this.#parts.sharded.add(files, options, { ...call, denyList, warn }, names)
       return
     }
     const plan = options.noPin
@@ -209,7 +209,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
           pinRoot,
           handler,
           warn,
-          defaultName: names?.nameOf
+          defaultName: names?.nameOf ?? (keepsName ? () => asked.name : undefined)
         }
         if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, ...pinning }, call)
         else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
@@ -286,8 +286,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    * @returns undefined if the cluster turns out to have the content
    */
   async #pinIfNew(root: CidString, options: UploadPinOptions, call: AbortOptions): Promise<Pin | undefined> {
-    const { defaultName, ...given } = options
-    const pin = await this.#parts.pins.pinIfNew?.(root, { ...given, name: defaultName?.(root) ?? given.name }, call)
+    const pin = await this.#parts.pins.pinIfNew?.(root, optionsOfRoot(root, options), call)
     if (pin !== undefined) this.#leaderTrustedUntilMs = performance.now() + TRUST_MS
     return pin
   }
@@ -352,11 +351,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   ): Promise<Pin[]> {
     if (cids.length === 0) return []
     const { pins } = this.#parts
-    const requests = await Array.fromAsync(cids, async (cid) => ({
-      cid,
-      options: await withDefaultName(pins, cid, options, call)
-    }))
-    const refusals = await pins.pinMany(requests, call)
+    const requests = cids.map((cid) => ({ cid, options: optionsOfRoot(cid, options) }))
+    const refusals = await pins.pinMany(requests, { ...call, upload: mergeOf(options) })
     const sharded: Pin[] = []
     for (const [at, refusal] of refusals.entries())
       if (refusal !== undefined) sharded.push(await this.#shardedOrThrow(cids[at]!, refusal))
@@ -381,14 +377,17 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { pins, copies, sharded } = this.#parts
     const waiting = { ...call, mend: (cid: CidString) => sharded.mend(cid, call) }
     const refused = await this.#pinAll(others, options, { ...call, warn })
-    const named = await withDefaultName(pins, root, options, call)
-    const pinned = await pins.pin(root, named, { ...call, warn }).catch(async (refusal: unknown) => {
+    const pinning = { ...call, warn, upload: mergeOf(options) }
+    const pinned = await pins.pin(root, optionsOfRoot(root, options), pinning).catch(async (refusal: unknown) => {
       refused.push(await this.#shardedOrThrow(root, refusal))
       return undefined
     })
     let shortfall = pinned && (await copies.wait(pinned, waiting))
     for (const pin of refused) {
-      shortfall = worse(shortfall, await sharded.addStored(pin, { ...options, userAllocations: preferred }, call))
+      shortfall = worse(
+        shortfall,
+        await sharded.addStored(pin, { ...options, userAllocations: preferred }, { ...call, warn })
+      )
       warn?.(`${pin.cid} was stored in shards already, and stays sharded`, pin.cid)
     }
     for (const batch of slicesOf(others, CONCURRENT_WAITS)) {

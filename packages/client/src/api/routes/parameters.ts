@@ -116,6 +116,7 @@ export const pinParameters: readonly string[] = [
 export const addParameters: readonly string[] = [
   ...pinParameters.filter((name) => name !== 'mode' && name !== 'pin-update'),
   'auto-name',
+  'allow-fewer-copies',
   'profile',
   'layout',
   'chunker',

@@ -11,7 +11,7 @@ import { BadRequestError } from '../errors.ts'
 import { parseCid } from '../identifiers.ts'
 import { changedPinCodec, pinCodec } from '../pin-codec.ts'
 import { pinAnswerCodec } from '../pin-many-codec.ts'
-import { pinOptionsQuery } from '../pin-options.ts'
+import { pinQuery } from '../pin-query.ts'
 import { pinPageCodec, pinSearchQuery } from '../pin-search.ts'
 import { booleanParameter, integerParameter, listParameter, type QueryCodec, textParameter } from '../query.ts'
 import { formatStatusFilter, parseStatusFilter } from '../status.ts'
@@ -109,8 +109,8 @@ const pinPath = (namespace: Namespace, meaning: string) =>
     role: 'pin',
     ownerRole: 'pin',
     params: pathParams(namespace),
-    query: pinOptionsQuery,
-    parameters: pinParameters,
+    query: pinQuery,
+    parameters: [...pinParameters, 'merge'],
     answer: objectOf(changedPinCodec),
     meaning
   })
@@ -187,8 +187,8 @@ export const pinRoutes = {
     role: 'pin',
     ownerRole: 'pin',
     params: cidParams,
-    query: pinOptionsQuery,
-    parameters: pinParameters,
+    query: pinQuery,
+    parameters: [...pinParameters, 'merge'],
     answer: objectOf(changedPinCodec),
     meaning: 'Pins a CID.'
   }),

@@ -41,7 +41,7 @@ export const versionRoutes = {
     params: nameParams,
     query: addOptionsQuery,
     parameters: addParameters.filter(
-      (name) => !/^(?:auto-name|expire-|protected|private|no-pin|only-hash|shard|format)/.test(name)
+      (name) => !/^(?:auto-name|allow-|expire-|protected|private|no-pin|only-hash|shard|format)/.test(name)
     ),
     body: 'multipart',
     answer: addedEntries,

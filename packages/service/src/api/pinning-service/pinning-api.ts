@@ -215,7 +215,7 @@ class PinRoutes {
     const { request, signal, peer } = call
     const { cid, options } = readPin(bodyOf(request))
     const named = await keepingName(cid, options, call)
-    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { signal, warn }))
+    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { signal, warn, stated: STATED }))
     return { status: 202, body: await this.#describe(pin, call) }
   }
 
@@ -280,6 +280,9 @@ class PinRoutes {
     return addresses
   }
 }
+
+/** The options that a pin of this API sets. It is recursive and permanent. An existing pin keeps its number of copies. */
+const STATED = ['name', 'metadata', 'origins', 'mode', 'expireAtMs'] as const
 
 /**
  * Keeps the name and metadata of an existing pin when its CID is pinned again. There is only one pin per CID, and the

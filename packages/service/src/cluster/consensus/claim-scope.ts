@@ -6,8 +6,8 @@ import type { ClaimScope } from '../../state/log/ops.ts'
 import { isOfOwner, OPERATORS } from '../../state/pins/claims.ts'
 
 export function scopeOf(options: Partial<ClaimScope>): ClaimScope {
-  const { claimant = OPERATORS, replaces, reference, bytes, sharedBytes, spareBytes } = options
+  const { claimant = OPERATORS, replaces, reference, bytes, sharedBytes, spareBytes, upload } = options
   return isOfOwner({ claimant })
     ? { claimant, replaces, bytes, sharedBytes, spareBytes }
-    : { claimant, replaces, reference }
+    : { claimant, replaces, reference, ...(upload && { upload }) }
 }

@@ -24,16 +24,21 @@ export class PinCommits {
    * Groups concurrent pins into one command. Each command needs a timeout, a sequence number, a log entry and a stored
    * result. That overhead costs more than the pin itself.
    */
-  readonly #pinGroups = this.#groupsOfPins(false)
-  readonly #newPinGroups = this.#groupsOfPins(true)
+  readonly #pinGroups = this.#groupsOfPins({})
+  readonly #newPinGroups = this.#groupsOfPins({ onlyNew: true })
+  readonly #uploadGroups = {
+    'keep-name': this.#groupsOfPins({ upload: 'keep-name' }),
+    rename: this.#groupsOfPins({ upload: 'rename' })
+  }
 
   constructor(proposer: Proposer) {
     this.#proposer = proposer
   }
 
-  one(record: Uint8Array, options: WriteOptions): Promise<void> {
+  one(record: Uint8Array, options: WriteOptions & Pick<ClaimScope, 'upload'>): Promise<void> {
+    const groups = options.upload === undefined ? this.#pinGroups : this.#uploadGroups[options.upload]
     // A client's write carries its own sequence number, so it cannot share a command with other writes.
-    if (options.stamp === undefined) return this.#pinGroups.add(record, options.signal)
+    if (options.stamp === undefined) return groups.add(record, options.signal)
     return this.#commitPins(() => [record], options)
   }
 
@@ -50,8 +55,8 @@ export class PinCommits {
     )
   }
 
-  #groupsOfPins(onlyNew: boolean): CallGroups<Uint8Array> {
-    return new CallGroups((records, signal) => this.#commitPins(records, { signal, onlyNew }), {
+  #groupsOfPins(how: PinsWriteOptions): CallGroups<Uint8Array> {
+    return new CallGroups((records, signal) => this.#commitPins(records, { ...how, signal }), {
       maxItems: batchLimits.changes,
       maxBytes: batchLimits.bytes,
       bytesOf: ({ length }) => length,

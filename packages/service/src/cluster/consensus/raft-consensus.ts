@@ -89,7 +89,7 @@ export class RaftConsensus {
    *
    * @throws {ConsensusUnavailableError} if no quorum is reached in time
    */
-  async logPin(pin: Pin, options: WriteOptions = {}): Promise<void> {
+  async logPin(pin: Pin, options: WriteOptions & Pick<ClaimScope, 'upload'> = {}): Promise<void> {
     checkPin(pin)
     await this.#pins.one(encodePin(pin), options)
   }
@@ -332,6 +332,11 @@ export class RaftConsensus {
     } catch (error) {
       throw new ConsensusUnavailableError(`no quorum could be reached in time: ${this.quorum()}`, { cause: error })
     }
+  }
+
+  /** Whether this server knows that the cluster has reached a feature level. */
+  hasLevel(level: number): boolean {
+    return this.#components.raft.status().level >= level
   }
 
   /** Describes how many voters are reachable and how many are needed. */

@@ -39,6 +39,7 @@ import {
   stamp,
   statedOptions,
   storingCopies,
+  uploadMerge,
   warnings
 } from './schemas.ts'
 
@@ -136,7 +137,17 @@ export const clientMethods = {
     pin: unary(
       'Pins.pin',
       'member',
-      { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by },
+      {
+        cid,
+        options: pinOptions,
+        stamp,
+        again: z.boolean(),
+        after,
+        replaces: cid.optional(),
+        by,
+        stated: statedOptions.optional(),
+        upload: uploadMerge
+      },
       writtenPin.extend({ warnings })
     ),
     /**
@@ -151,6 +162,7 @@ export const clientMethods = {
           .array(z.object({ cid, options: pinOptions, part: pinPart.optional(), stated: statedOptions.optional() }))
           .max(MAX_PINS_AT_ONCE),
         isUpload: z.boolean().optional(),
+        upload: uploadMerge,
         stamp,
         after
       },

@@ -274,6 +274,7 @@ export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Arr
 /** An access token in the encoding of `state/access/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
+export const uploadMerge = z.enum(['keep-name', 'rename']).optional()
 /** The names of the pin options that a request has stated explicitly. */
 export const statedOptions = z.array(z.enum(pinOptionNames)).max(pinOptionNames.length).readonly()
 /** The options of a pin. Their sizes are not limited here, because `checkPin` checks them once the pin is complete. */

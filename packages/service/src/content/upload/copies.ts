@@ -159,9 +159,16 @@ export class Copies {
      */
     let isSharded = false
     const full = new Set<PeerIdString>()
+    /** The holders that are still making their copies. */
+    const working = new Set<PeerIdString>()
     const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
       blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
-      onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
+      onStatus(peer, cause, isHopeful) {
+        if (cause === undefined) missing.delete(peer)
+        else missing.set(peer, cause)
+        if (cause !== undefined && isHopeful) working.add(peer)
+        else working.delete(peer)
+      },
       async statusOf(peer, signal) {
         const answer = await statusOf(peer, signal)
         if (answer.isFull === true) full.add(peer)
@@ -214,7 +221,10 @@ export class Copies {
     if (copies < count)
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
     if (copies >= count && causes.length === 0) return undefined
-    return { copies, wanted: Math.max(count, holders.length), causes, ...(copies < count && { minimum: count }) }
+    const report = { copies, wanted: Math.max(count, holders.length), causes }
+    if (copies >= count) return report
+    const hasFailed = members.list().some(({ id, status }) => status === 'alive' && missing.has(id) && !working.has(id))
+    return { ...report, minimum: count, ...(isEverywhere(pin) && !hasFailed && { isExcused: true }) }
   }
 
   /**
@@ -344,9 +354,11 @@ export class Copies {
   }
 }
 
+const gravityOf = ({ minimum, isExcused }: Shortfall): number => (minimum === undefined ? 0 : isExcused ? 1 : 2)
+
 /**
- * Of two reports about missing copies, returns the one with fewer copies. An upload that has several pins reports only
- * the worst case.
+ * Of two reports about missing copies, returns the one that misses its minimum, or else the one with fewer copies. An
+ * upload that has several pins reports only the worst case.
  */
 export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
-  a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
+  a === undefined || (b !== undefined && (gravityOf(b) - gravityOf(a) || a.copies - b.copies) > 0) ? b : a

@@ -3,10 +3,9 @@
  * uploading the same content again under another file name does not rename the pin.
  */
 
-import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinOptions } from '@quorate/client/api'
 import type { AddEntry, ImportOutput } from '@quorate/ipfs'
-import type { Pins, UploadPinOptions } from '@quorate/ports'
+import type { UploadMerge, UploadPinOptions } from '@quorate/ports'
 
 /** A longer name is cut. Common file systems have the same limit for one file name. */
 const MAX_CHARACTERS = 255
@@ -53,20 +52,12 @@ export class TopNames {
   }
 }
 
-/** The claimants whose name an upload by the operators keeps, in order of preference. Owners' names are private. */
-const NAMING_HOLDERS = ['operators', 'version', 'follow', 'mirror']
+/** Returns the options with which one root of an upload is pinned. */
+export const optionsOfRoot = (cid: CidString, { defaultName, ...options }: UploadPinOptions): PinOptions => ({
+  ...options,
+  name: defaultName?.(cid) ?? options.name
+})
 
-/** Returns the options with which the operators pin one root of an upload. */
-export async function withDefaultName(
-  pins: Pick<Pins, 'get' | 'claims'>,
-  cid: CidString,
-  { defaultName, ...options }: UploadPinOptions,
-  call: AbortOptions
-): Promise<PinOptions> {
-  if (defaultName === undefined) return options
-  const claims = (await pins.get(cid)) === undefined ? [] : (await pins.claims(cid, call)).claims
-  const names = NAMING_HOLDERS.flatMap((kind) => claims.filter(({ holder }) => holder === kind)).map(
-    ({ pin }) => pin.name
-  )
-  return { ...options, name: names.find((name) => name !== '') ?? defaultName(cid) }
-}
+/** Only an explicit name replaces the name of an existing pin. */
+export const mergeOf = ({ name, defaultName }: UploadPinOptions): UploadMerge =>
+  name !== '' && defaultName === undefined ? 'rename' : 'keep-name'

@@ -39,15 +39,16 @@ import {
 import { type AddEntry, type IpfsBlock, type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import { blockKey, DeniedBlockError, inlineBytes, linksOf, NodeSet, parseCid, RAW } from '@quorate/ipfs/dag'
 import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
-import type { Pins, PinsetRequest, RefusedUpload, UploadPinOptions } from '@quorate/ports'
+import type { ClaimOptions, Pins, PinsetRequest, RefusedUpload, UploadPinOptions, WarnOptions } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
+import { hasSameFactors } from '../../pins/requests/pin-request.ts'
 import { type ContentGap, chainOf } from '../../pins/status/shard-chain.ts'
-import { withCopiesOfRoot } from '../../state/pins/claims.ts'
+import { merge, withCopiesOfRoot } from '../../state/pins/claims.ts'
 import { SHARD_OF } from '../../state/pins/marks.ts'
 import { blockOf } from './car-parts.ts'
 import { type Copies, worse } from './copies.ts'
-import { type TopNames, withDefaultName } from './default-name.ts'
+import { mergeOf, optionsOfRoot, type TopNames } from './default-name.ts'
 import { UploadedDag } from './uploaded-dag.ts'
 
 /** The shard size to use if the request specifies none. It is the value that `ipfs-cluster-ctl` always sends. */
@@ -97,7 +98,7 @@ export class ShardedUploads {
   async *add(
     entries: AsyncIterable<AddEntry>,
     options: AddOptions,
-    call: ImportCall,
+    { warn, ...call }: ImportCall & WarnOptions,
     names?: TopNames
   ): AsyncGenerator<AddedOutput> {
     const abandoned = new AbortController()
@@ -125,9 +126,8 @@ export class ShardedUploads {
           last = { ...output, allocations: [] }
         }
       }
-      await upload.finish(root, () =>
-        withDefaultName(this.#parts.pins, root, { ...options, defaultName: names?.nameOf }, { signal })
-      )
+      const named = { ...options, defaultName: names?.nameOf }
+      await upload.finish(root, async () => optionsOfRoot(root, named), { upload: mergeOf(named), warn })
       const { shortfall } = upload
       if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } catch (error) {
@@ -144,11 +144,14 @@ export class ShardedUploads {
   async addStored(
     root: Pin,
     { defaultName, ...asked }: UploadPinOptions,
-    call: AbortOptions
+    call: WarnOptions
   ): Promise<Shortfall | undefined> {
     const options = { ...withCopiesOfRoot(asked, root), shardSizeBytes: root.shardSizeBytes }
     const named = { ...options, defaultName }
-    return await this.#split(root.cid, options, () => withDefaultName(this.#parts.pins, root.cid, named, call), call)
+    return await this.#split(root.cid, options, async () => optionsOfRoot(root.cid, named), {
+      ...call,
+      upload: mergeOf(named)
+    })
   }
 
   /** Gives sharded content new shards if one is lost, and leaves its claims as they are. Call it during an upload. */
@@ -188,7 +191,7 @@ export class ShardedUploads {
     root: CidString,
     ofShards: PinOptions,
     ofRoot: () => Promise<PinOptions>,
-    call: AbortOptions
+    call: ClaimOptions
   ): Promise<Shortfall | undefined> {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
@@ -203,7 +206,7 @@ export class ShardedUploads {
         await upload.add({ cid: cid.toString(), bytes })
         for (const link of linksOf(cid, bytes).toReversed()) open.push(link)
       }
-      await upload.finish(root, ofRoot)
+      await upload.finish(root, ofRoot, call)
       return upload.shortfall
     } finally {
       abandoned.abort()
@@ -268,7 +271,7 @@ class Upload {
   }
 
   /** Closes the last shard, waits until all shards have copies, and pins the root. */
-  async finish(root: CidString, optionsOfRoot: () => Promise<PinOptions>): Promise<void> {
+  async finish(root: CidString, optionsOf: () => Promise<PinOptions>, call: ClaimOptions): Promise<void> {
     const { connector, pins, copies } = this.#parts
     const { signal } = this.#init
     // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last
@@ -280,15 +283,31 @@ class Upload {
     const before = await pins.listed(root)
     if (before !== undefined && before.type !== 'meta-pin')
       throw new InvalidPinError(`${root} is pinned already, in one piece. Unpin it to spread it over several peers`)
+    const factors = before && (await this.#copyLike(before))
     // If the root is already pinned, this upload gives it new shards. Their holders may have reused damaged blocks that
     // they already had. Repair the new shards before the root switches to them, while the old shards still exist.
     const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
     if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
-    const options = await optionsOfRoot()
-    const ofRoot = { expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
-    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, options.name)))
-    await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }])
+    const options = await optionsOf()
+    const name = (call.upload === 'keep-name' && before?.name) || options.name
+    const ofRoot = { ...factors, expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
+    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, name)))
+    await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }], call)
     if (before === undefined) this.shortfall = worse(this.shortfall, await repair())
+  }
+
+  /**
+   * Gives the new shards as many copies as the existing root has, before they replace its old shards.
+   *
+   * @returns the replication factors of the new shards
+   */
+  async #copyLike(root: Pin): Promise<Partial<PinOptions>> {
+    const first = (await this.#parts.pins.get(this.#shards[0]!)) ?? root
+    const { replicationFactorMin, replicationFactorMax } = merge([first, root])
+    const factors = { replicationFactorMin, replicationFactorMax }
+    if (hasSameFactors(factors, first)) return {}
+    for (const at of this.#shards.keys()) await this.#replicate(at, factors)
+    return factors
   }
 
   /**
@@ -351,20 +370,19 @@ class Upload {
 
   /** Pins a shard, and protects its blocks on this peer until the holders have their copies. */
   async #copy(shard: OpenShard, at: number): Promise<void> {
-    const { signal } = this.#init
     const { release } = await shard.storing
-    try {
-      await this.#pin([this.#shard(at, unfinished())])
-      const pin = await this.#parts.pins.get(this.#shards[at]!)
-      if (pin === undefined) throw new PinNotFoundError()
-      const shortfall = await this.#parts.copies.wait(pin, { signal })
-      this.shortfall = worse(this.shortfall, shortfall)
-    } finally {
-      release()
-    }
+    await this.#replicate(at).finally(release)
   }
 
-  #shard(at: number, more: Pick<AddOptions, 'expireAtMs' | 'metadata'>, name = this.#init.options.name): PinsetRequest {
+  async #replicate(at: number, factors: Partial<PinOptions> = {}): Promise<void> {
+    await this.#pin([this.#shard(at, { ...factors, ...unfinished() })])
+    const pin = await this.#parts.pins.get(this.#shards[at]!)
+    if (pin === undefined) throw new PinNotFoundError()
+    const shortfall = await this.#parts.copies.wait(pin, { signal: this.#init.signal })
+    this.shortfall = worse(this.shortfall, shortfall)
+  }
+
+  #shard(at: number, more: Partial<PinOptions>, name = this.#init.options.name): PinsetRequest {
     const { options } = this.#init
     return {
       cid: this.#shards[at]!,
@@ -373,8 +391,8 @@ class Upload {
     }
   }
 
-  async #pin(requests: readonly PinsetRequest[]): Promise<void> {
-    const refusals = await this.#parts.pins.pinMany(requests, { signal: this.#init.signal })
+  async #pin(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<void> {
+    const refusals = await this.#parts.pins.pinMany(requests, { ...call, signal: this.#init.signal })
     const refusal = refusals.find((error) => error !== undefined)
     if (refusal !== undefined) throw refusal
   }

@@ -32,7 +32,7 @@ import type { FastifyReply } from 'fastify'
 import { readsOf, sendContent } from '../../api/rest/content-download.ts'
 import { fileStatOf, listingOf } from '../../api/rest/content-listing.ts'
 import type { ContentReader, OpenContent, ReadRequest } from '../../api/rest/content-reader.ts'
-import { uploadRoute } from '../../api/rest/routes/add.ts'
+import { uploadRoute, withEnoughCopies } from '../../api/rest/routes/add.ts'
 import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
 import { NameSearch } from './name-search.ts'
 import { cleanPath } from './removed-files.ts'
@@ -108,7 +108,7 @@ export function fileRoutes(
     // Each item waits for the next one, because the last item also gets the new root.
     let last: AddedOutput | undefined
     for await (const output of withRootWarning((warn) =>
-      filesOf(call).add(entries, options, editsFor, { signal, warn })
+      withEnoughCopies(filesOf(call).add(entries, options, editsFor, { signal, warn }), options)
     )) {
       if (last !== undefined) yield last
       last = output

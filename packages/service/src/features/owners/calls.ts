@@ -31,6 +31,7 @@ import {
   pinRecord,
   stamp,
   statedOptions,
+  uploadMerge,
   warnings
 } from '../../cluster/rpc/schemas.ts'
 import { decodePin, encodePin, readPinKey } from '../../state/pins/pin-codec.ts'
@@ -60,6 +61,7 @@ const request = z.object({
   cid,
   options: pinOptions,
   stated: statedOptions.optional(),
+  upload: uploadMerge,
   bytes: count.optional(),
   isUnpinned: z.boolean().optional(),
   replaces: cid.optional()

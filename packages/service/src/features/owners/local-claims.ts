@@ -28,9 +28,10 @@ import type {
 import type { WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { privacyWarning } from '../../pins/requests/pin-privacy.ts'
-import { weakening } from '../../pins/requests/pin-request.ts'
+import { labelledLike, overruled } from '../../pins/requests/upload-request.ts'
 import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
+import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
 import { splitBatch } from '../../state/log/ops.ts'
 import {
   adding,
@@ -49,6 +50,7 @@ import { ownerClaimant } from '../../state/pins/claims.ts'
 import { LINEAGE, MANAGED_BY } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { approximateBytes } from '../../state/pins/recent-list.ts'
+import { strengthened } from '../../state/pins/upload-merge.ts'
 import type { ServerParts } from '../feature.ts'
 import { refuseExcess } from './allowance.ts'
 import type { OwnerLog } from './owner-log.ts'
@@ -115,7 +117,10 @@ export class LocalOwnerClaims implements OwnerClaims {
     const { consensus, owners, state } = this.#parts
     // These requests are merged with the existing pin. Catch up first, or a pin that another peer has just acknowledged
     // would be overwritten. A replacement must also see a name that has just been published.
-    if (requests.some(({ stated, replaces }) => (stated ?? replaces) !== undefined)) await consensus.readBarrier(call)
+    // For 0.26.0: it cannot merge an upload while it applies the command, so this server merges it with what it knows.
+    const mergesHere = requests.some(({ upload }) => upload !== undefined) && !consensus.hasLevel(SAFE_DEFAULTS_LEVEL)
+    if (mergesHere || requests.some(({ stated, replaces }) => (stated ?? replaces) !== undefined))
+      await consensus.readBarrier(call)
     const owner = await owners.get(name, call)
     using turn = new DisposableStack()
     let isHeavy = false
@@ -142,7 +147,7 @@ export class LocalOwnerClaims implements OwnerClaims {
       const [content, holders] = found.get(cid)!
       const source = options.pinUpdate === undefined ? undefined : found.get(options.pinUpdate)![0]
       try {
-        const claim = this.#prepare(owner, request, { content, source, holders, earlier: asked.get(cid) })
+        const claim = this.#prepare(owner, request, { content, source, holders, earlier: asked.get(cid), mergesHere })
         const excess = claim && content === undefined ? this.#recordExcess(name, claim) : undefined
         if (excess !== undefined) return excess
         if (claim !== undefined && claim.isUnpinned !== true) asked.set(cid, claim.pin)
@@ -167,8 +172,13 @@ export class LocalOwnerClaims implements OwnerClaims {
       const own = content && ownClaim(content, ownerClaimant(name))
       // Only the owner's own versions and follows are named as a reason why the content stays public.
       const all = content && listedPin(adding(content, { claimant: ownerClaimant(name), pin: claim.pin }, 0))
-      const privacy = privacyWarning(requests[at]!.options, own, claim.pin, all)
-      const warnings = [weakening(own, claim.pin), privacy, staying[at]].filter(Boolean)
+      const { options, upload } = requests[at]!
+      const privacy = privacyWarning(options, own, claim.pin, all)
+      const warnings = [
+        upload && content && overruled(options, strengthened(own, claim.pin, upload)),
+        privacy,
+        staying[at]
+      ].filter(Boolean)
       if (warnings.length > 0) warn?.(warnings.join('. '), claim.pin.cid)
     }
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
@@ -243,10 +253,11 @@ export class LocalOwnerClaims implements OwnerClaims {
       readonly source: OwnedContent | undefined
       readonly holders: readonly PeerIdString[]
       readonly earlier: Pin | undefined
+      readonly mergesHere: boolean
     }
   ): NewClaim | undefined {
     const { requests } = this.#parts
-    const { bytes, isUnpinned, replaces, placed, stated } = request
+    const { bytes, isUnpinned, replaces, placed, stated, upload } = request
     const { content, source, holders, earlier } = known
     const pinned = content && ownClaim(content, ownerClaimant(owner.name))
     const own = isUnpinned === true ? undefined : (earlier ?? content?.request?.pin ?? pinned)
@@ -261,10 +272,15 @@ export class LocalOwnerClaims implements OwnerClaims {
     const version = stated === undefined || content === undefined ? undefined : listedPin(content)
     const base = own ?? (version && { ...version, expireAtMs: undefined })
     const pin = requests.prepare(owner, request, base, source && (listedPin(source) ?? source.request?.pin))
+    const asked = upload && own === undefined ? labelledLike(content && listedPin(content), pin, upload) : pin
+    const merged = upload === undefined ? asked : strengthened(own, asked, upload)
+    // Only an upload's own minimum can refuse it. If peers are missing for a higher one, the upload reports that.
+    const isLenient = requests.asksForAll(request.options) || merged.replicationFactorMin !== pin.replicationFactorMin
     // Allocate even if the pin will be pending, so that a shortage of peers is reported at once.
-    const allocated = requests.allocated(pin, holders, { placed, isLenient: requests.asksForAll(request.options) })
+    const { allocations } = requests.allocated(merged, holders, { placed, isLenient })
     const isMeasured = bytes !== undefined || (content?.claims.length ?? 0) > 0
-    return { pin: isMeasured ? allocated : pin, bytes, isUnpinned, replaces }
+    const sent = { ...(known.mergesHere ? merged : asked), allocations: isMeasured ? allocations : [] }
+    return { pin: sent, bytes, isUnpinned, replaces, ...(upload && !known.mergesHere && { upload }) }
   }
 
   /**

@@ -45,7 +45,7 @@ export interface AwaitCopiesInit {
    */
   readonly blockerTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
   /** Called after each response. `cause` returns why the peer has no copy, and is undefined if the peer has a copy. */
-  readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
+  readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined, isHopeful: boolean) => void
   readonly signal: AbortSignal
 }
 
@@ -90,7 +90,7 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
       if (isPinned) copies++
       if (isHopeful) hopeful.add(peer)
       else hopeful.delete(peer)
-      onStatus?.(peer, isPinned ? undefined : cause)
+      onStatus?.(peer, isPinned ? undefined : cause, isHopeful)
       onChange()
     }
   }

@@ -20,8 +20,7 @@ import {
   type PinPage,
   type PinSearch,
   type Replacement,
-  readShareId,
-  withoutShareMarks
+  readShareId
 } from '@quorate/client/api'
 import type {
   ClaimOptions,
@@ -34,11 +33,13 @@ import type {
   PinsetRequest,
   PlanCall,
   ReadConsistency,
-  RemovalOptions
+  RemovalOptions,
+  UploadMerge
 } from '@quorate/ports'
 import { clusterClock, creatorsPin, refuseKeylessShare, withShareEnded } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
+import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
 import type { ClaimScope } from '../../state/log/ops.ts'
 import type { ChangeFeed } from '../../state/pins/change-feed.ts'
@@ -52,11 +53,13 @@ import {
   unlessHidden,
   withClaim,
   withCopiesOfRoot,
+  withOnly,
   withoutOwners
 } from '../../state/pins/claims.ts'
-import { inheritedMetadata, SHARD_OF } from '../../state/pins/marks.ts'
+import { SHARD_OF } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { isPart } from '../../state/pins/removed-pin.ts'
+import { strengthened } from '../../state/pins/upload-merge.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { erasedMessage } from '../../state/takedown/erase-ops.ts'
 import { NoRoomError } from '../allocation/allocate.ts'
@@ -70,9 +73,9 @@ import {
   mergeOptions,
   preparePin,
   prepareUpdate,
-  type ReplicationDefaults,
-  weakening
+  type ReplicationDefaults
 } from './pin-request.ts'
+import { labelledLike, takenOver, type UploadWrite, uploadWrite } from './upload-request.ts'
 import { replacementsIn, type WhyComponents, whyKept, whyNotReplaced } from './why.ts'
 
 /** Chooses the holders of a pin that is not allocated to all peers. */
@@ -81,7 +84,16 @@ export type AllocatePin = (request: AllocationRequest) => readonly PeerIdString[
 export interface LocalPinsComponents {
   readonly consensus: Pick<
     RaftConsensus,
-    'logPin' | 'logNewPin' | 'logPins' | 'logUnpin' | 'logProtection' | 'readBarrier' | 'commit' | 'removal'
+    | 'logPin'
+    | 'logNewPin'
+    | 'logPins'
+    | 'logUnpin'
+    | 'logProtection'
+    | 'readBarrier'
+    | 'commit'
+    | 'removal'
+    | 'hasLevel'
+    | 'reallocate'
   > &
     Partial<Pick<RaftConsensus, 'slackMs'>>
   readonly state: WhyComponents['state'] &
@@ -121,6 +133,10 @@ function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['cla
   const root = request.options.metadata[SHARD_OF]
   return root === undefined ? { claimant: UPLOAD } : { claimant: rootClaimant(root), replaces: UPLOAD }
 }
+
+/** The pin as the operators, versions, follows and mirrors want it. The other claimants only keep blocks. */
+const labelled = (all: ClaimedPin | undefined): Pin | undefined =>
+  all && withOnly(all, ({ claimant }) => /^(?:operators$|series:|mirror:)/.test(claimant))?.pin
 
 /** A request that withholds or publishes sharded content leaves it in its shards, instead of being refused. */
 function keepingShards(request: PinsetRequest, all: ClaimedPin | undefined): PinsetRequest {
@@ -203,7 +219,7 @@ export class LocalPins implements Pins {
   async pin(
     cid: CidString,
     options: PinOptions,
-    { replaces, warn, ...call }: WriteOptions & PinCall = {}
+    { replaces, stated, upload, warn, ...call }: WriteOptions & PinCall = {}
   ): Promise<Pin> {
     const { state, consensus } = this.#parts
     const { pinUpdate } = options
@@ -212,23 +228,41 @@ export class LocalPins implements Pins {
     // another server may have just pinned `cid`. If this server did not see that pin, the copied options would
     // overwrite it. A replacement must also see a name that has just been published.
     if ((pinUpdate ?? replaces) !== undefined) await this.refresh('default', call)
+    else if (stated !== undefined || this.#mergesHere(upload)) await this.refresh('linearizable', call)
     const existing = await state.claims(cid)
+    const request = { cid, options, ...(pinUpdate === undefined && labelled(existing) && { stated }) }
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
     const old = replaces === cid ? undefined : replaces
     const earlier = source ?? (old === undefined ? undefined : await state.listed(old))
-    const pin = this.#prepare(await this.#withPrivacy({ cid, options }, existing, earlier, call), existing, source)
+    const prepared = this.#prepare(await this.#withPrivacy(request, existing, earlier, call), existing, source, upload)
+    // Pinning again replaces holders that are down and retries failed copies, even if no option changes.
+    const pin =
+      request.stated === undefined
+        ? prepared
+        : this.#allocated({ ...prepared, timestampMs: clusterClock.now() }, existing?.pin)
+    const own = claimOf(existing, OPERATORS)
+    const write = uploadWrite(own, pin, upload, this.#mergesHere(upload))
+    await this.#move(write, call)
     const staying = old && whyNotReplaced(state, old)
     if (old === undefined || staying !== undefined) {
-      await consensus.logPin(pin, call).catch(unlessErased)
+      await consensus.logPin(write.sent, { ...call, upload: write.upload }).catch(unlessErased)
       this.#refuseErased(cid)
     } else await logReplace(consensus, old, pin, call)
     if (existing?.pin.type === 'meta-pin') await this.#parts.shards.finish(cid, [], ownCall(call))
-    const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
-    const merged = (isShared ? await state.listed(cid) : undefined) ?? pin
-    const own = claimOf(existing, OPERATORS)
-    const warnings = [weakening(own, pin), privacyWarning(options, own, pin, merged), staying].filter(Boolean)
+    const mayDiffer = upload !== undefined || existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
+    const merged = (mayDiffer ? await state.listed(cid) : undefined) ?? write.merged
+    const warnings = [write.overruled(options), privacyWarning(options, own, pin, merged), staying].filter(Boolean)
     if (warnings.length > 0) warn?.(warnings.join('. '), cid)
     return merged
+  }
+
+  /** For 0.26.0: it cannot merge an upload while it applies the command, so this server merges it with what it knows. */
+  #mergesHere(upload: UploadMerge | undefined): boolean {
+    return upload !== undefined && !this.#parts.consensus.hasLevel(SAFE_DEFAULTS_LEVEL)
+  }
+
+  async #move({ sent, movedFrom }: UploadWrite, call: RemovalOptions): Promise<void> {
+    if (movedFrom) await this.#parts.consensus.reallocate(sent.cid, movedFrom, sent.allocations, ownCall(call))
   }
 
   /** Decides whether the operators' claim is private. */
@@ -265,14 +299,16 @@ export class LocalPins implements Pins {
 
   async pinMany(
     requests: readonly PinsetRequest[],
-    { claimant: named, warn, ...call }: WriteOptions & ClaimOptions = {}
+    { claimant: named, upload: how, warn, ...call }: WriteOptions & ClaimOptions = {}
   ): Promise<readonly (Error | undefined)[]> {
     const { state, consensus, shards } = this.#parts
     const scope = scopeOf(requests[0], named)
     const { claimant } = scope
+    const upload = claimant === OPERATORS ? how : undefined
+    const mergesHere = this.#mergesHere(upload)
     // Catch up with the leader first. Otherwise a pin that another server has just acknowledged would be overwritten
     // instead of merged with the request.
-    const merges = requests.some(({ stated }) => stated !== undefined)
+    const merges = mergesHere || requests.some(({ stated }) => stated !== undefined)
     const [renews] = merges ? await Promise.all([this.#parts.mayImport?.(call), consensus.readBarrier(call)]) : []
     // Start all reads at once, because the state batches the reads that are made in the same turn of the event loop.
     const cids = new Set(requests.flatMap(({ cid, options: { pinUpdate } }) => (pinUpdate ? [cid, pinUpdate] : [cid])))
@@ -281,6 +317,7 @@ export class LocalPins implements Pins {
     /** The roots of sharded content among the requests, each with the existing pin that it replaces. */
     const roots = new Map<CidString, Pin | undefined>()
     const warnings = new Map<CidString, string>()
+    const moves: UploadWrite[] = []
     let onlyNew = true
     const sourceOf = ({ options }: PinsetRequest) =>
       (options.pinUpdate && unlessHidden(pins.get(options.pinUpdate))) || undefined
@@ -301,18 +338,23 @@ export class LocalPins implements Pins {
           throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
         const source = sourceOf(request)
         const existing = pins.get(cid)
+        const own = claimOf(existing, claimant)
         const prepared =
-          claimant === OPERATORS ? this.#prepare(request, existing, source) : this.#claimOfOther(request, existing?.pin)
+          claimant === OPERATORS
+            ? this.#prepare(request, existing, source, upload)
+            : this.#claimOfOther(request, existing?.pin)
         // A request that changes no option keeps the pin's timestamp, unless a staged import would then remove the pin.
         const pin = renews === true ? { ...prepared, timestampMs: clusterClock.now() } : prepared
         if (pin === claimOf(existing, OPERATORS)) return undefined
         onlyNew &&= existing === undefined && stated?.length === 0
         checkPin(pin)
-        records.set(cid, encodePin(pin))
-        const [own, after] = [claimOf(existing, claimant), withClaim(existing, { claimant, pin })]
-        const warning = [weakening(own, pin), privacyWarning(asked, own, pin, after.pin)].filter(Boolean).join('. ')
+        const write = uploadWrite(own, pin, upload, mergesHere)
+        if (write.movedFrom !== undefined) moves.push(write)
+        records.set(cid, encodePin(write.sent))
+        const after = withClaim(existing, { claimant, pin: write.merged })
+        const warning = [write.overruled(asked), privacyWarning(asked, own, pin, after.pin)].filter(Boolean).join('. ')
         if (claimant === OPERATORS && warning !== '') warnings.set(cid, warning)
-        if (pin.type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
+        if ((upload ? after.pin : pin).type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
         // A later request for the same CID in this batch must see this pin.
         pins.set(cid, after)
         return undefined
@@ -322,7 +364,9 @@ export class LocalPins implements Pins {
     })
     const own = ownCall({ ...call, by: 'upload' })
     const former = await Promise.all([...roots.values()].map((root) => (root ? shards.prepare(root, own) : [])))
-    await consensus.logPins([...records.values()], { ...call, ...scope, onlyNew }).catch(unlessErased)
+    for (const move of moves) await this.#move(move, call)
+    const write = { ...scope, onlyNew, upload: mergesHere ? undefined : upload }
+    await consensus.logPins([...records.values()], { ...call, ...write }).catch(unlessErased)
     for (const [at, cid] of [...roots.keys()].entries()) await shards.finish(cid, former[at]!, own)
     for (const [cid, warning] of warnings) warn?.(warning, cid)
     return refusals.map((refusal, at) => refusal ?? this.#erasureOf(requests[at]!.cid))
@@ -343,13 +387,25 @@ export class LocalPins implements Pins {
    *
    * @param source - the pin whose options the request copies, which it names in the option `pinUpdate`
    */
-  #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
-    const pin = this.#requested(request, all, source)
+  #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined, upload?: UploadMerge): Pin {
+    const pin = upload === undefined ? this.#requested(request, all, source) : this.#uploaded(request, all, upload)
     refuseKeylessShare(pin, claimOf(all, OPERATORS))
     // Sharded content that is only kept for a replacement stays sharded. A plain pin would release the shards before it
     // has its own copies.
     const staysSharded = pin.type === 'pin' && all?.pin.type === 'meta-pin' && all.claims.every(isSuperseded)
     return staysSharded ? { ...pin, type: 'meta-pin', reference: all.pin.reference, allocations: [] } : pin
+  }
+
+  /** Builds the claim that an upload asks for, with the allocations that it needs once it is merged. */
+  #uploaded({ cid, options, part }: PinsetRequest, all: ClaimedPin | undefined, how: UploadMerge): Pin {
+    const own = claimOf(all, OPERATORS)
+    const asked = preparePin(cid, options, withoutOwners(all)?.pin, this.#init.replication, clusterClock.now(), part)
+    const pin = labelledLike(own === undefined ? labelled(all) : undefined, asked, how)
+    const { replicationFactorMax } = strengthened(own, pin, how)
+    // Only the upload's own minimum can refuse it. If peers are missing for a higher one, the upload reports that.
+    const replicationFactorMin = replicationFactorMax === -1 ? -1 : pin.replicationFactorMin
+    const { allocations } = this.#allocated({ ...pin, replicationFactorMin, replicationFactorMax }, all?.pin)
+    return { ...pin, allocations }
   }
 
   #requested(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
@@ -363,12 +419,8 @@ export class LocalPins implements Pins {
       const own = claimOf(claimed, OPERATORS)
       if (own !== undefined && !isExpired(own))
         return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated), part)
-      // The CID is pinned only for other claimants, such as a version, a mirror or an upload. Use the options of that
-      // pin as the starting point for the operators' claim. Leave out the expiry, because the operators' claim must not
-      // expire together with the other claims. It must not keep the link of a mirrored share alive either.
-      const inherited = inheritedMetadata(existing)
-      const metadata = readShareId(cid) === undefined ? inherited : withoutShareMarks(inherited)
-      const taken = { ...existing, metadata, expireAtMs: undefined }
+      // The CID is pinned only for other claimants, such as a version or a mirror.
+      const taken = takenOver(existing)
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated), part)
     }
     if (source !== undefined) {
@@ -404,8 +456,9 @@ export class LocalPins implements Pins {
   }
 
   #merged(existing: Pin, options: PinOptions, part: PinPart | undefined): Pin {
-    const { cid, allocations, timestampMs } = existing
-    const pin = preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), part)
+    const { cid, allocations, timestampMs, type, reference } = existing
+    const form = part ?? (type === 'meta-pin' ? { type, reference } : undefined)
+    const pin = preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), form)
     if (!hasSameFactors(pin, existing) || options.userAllocations.length > 0) return this.#allocated(pin, existing)
     const isSame = Buffer.compare(encodePin({ ...pin, allocations, timestampMs }), encodePin(existing)) === 0
     return isSame ? existing : { ...pin, allocations }

@@ -53,7 +53,8 @@ export function preparePin(
   const min = options.replicationFactorMin === 0 ? defaults.replicationFactorMin : options.replicationFactorMin
   const max = options.replicationFactorMax === 0 ? defaults.replicationFactorMax : options.replicationFactorMax
   checkFactors(min, max)
-  checkExpiry(options, nowMs)
+  // A protected pin outlives its expiry, which must not prevent a change of its other options.
+  if (existing?.protected !== true || options.expireAtMs !== existing.expireAtMs) checkExpiry(options, nowMs)
   const type = part?.type ?? 'pin'
   if (existing !== undefined) checkRepin(options, existing, type)
   // The options are named one by one, in the order of `decodePin`, so that V8 sees the same shape for all pins.
@@ -146,31 +147,6 @@ function factorsOf(stated: ReplicationDefaults, copied: ReplicationDefaults): Re
 
 export const hasSameFactors = (a: ReplicationDefaults, b: ReplicationDefaults): boolean =>
   a.replicationFactorMin === b.replicationFactorMin && a.replicationFactorMax === b.replicationFactorMax
-
-/**
- * Returns a warning if pinning a CID again weakens its claim, by giving it an earlier expiry or fewer copies. Otherwise
- * returns undefined.
- */
-export function weakening(before: Pin | undefined, after: Pin): string | undefined {
-  if (before === undefined) return undefined
-  const time = (ms: number): string => new Date(Math.floor(ms / 1000) * 1000).toISOString().replace('.000', '')
-  const copies = ({ replicationFactorMin: min, replicationFactorMax: max }: Pin): string =>
-    min === -1
-      ? 'a copy on every peer'
-      : min !== max
-        ? `${min} to ${max} copies`
-        : min === 1
-          ? '1 copy'
-          : `${min} copies`
-  const [was, is] = [before.expireAtMs, after.expireAtMs]
-  const changes = [
-    is !== undefined &&
-      is < (was ?? Infinity) &&
-      `now expires at ${time(is)}, and ${was === undefined ? 'had no expiry' : `was to expire at ${time(was)}`} before`,
-    !hasSameFactors(merge([after, before]), after) && `now has ${copies(after)}, and had ${copies(before)} before`
-  ].filter((change) => change !== false)
-  return changes.length === 0 ? undefined : `${after.cid} was pinned already. It ${changes.join('. It ')}`
-}
 
 /**
  * Returns the options of `existing`, overridden by the options that the request sets explicitly (`stated`). The

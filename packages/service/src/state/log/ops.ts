@@ -18,7 +18,7 @@
 
 import { ByteWriter } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
-import type { Claimant, Removal } from '@quorate/ports'
+import type { Claimant, Removal, UploadMerge } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
 import { decodeTokenRecord, encodeTokenRecord } from '../access/access-token.ts'
 import { decodePeerRecord, encodePeerRecord, peerPrivacyCommands } from '../access/peer-record.ts'
@@ -56,6 +56,8 @@ export interface ClaimScope {
   readonly sharedBytes?: number | undefined
   /** Set together with `bytes` when a version is staged. See `NewClaim.spareBytes`. */
   readonly spareBytes?: number | undefined
+  /** Set if the new claims come from an upload of the operators (`upload-merge.ts`). Needs `SAFE_DEFAULTS_LEVEL`. */
+  readonly upload?: UploadMerge | undefined
 }
 
 interface WithScope {
@@ -338,6 +340,7 @@ export const KIND = {
   'tree-purged': 55,
   'tree-keep': 56,
   withSpareScope: 57,
+  withUploadScope: 90,
   fence: 58,
   'tree-commit': 59,
   'owner-count': 60,
@@ -416,8 +419,9 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
 }
 
 function writeScope(writer: ByteWriter, scope: ClaimScope): void {
-  const { claimant, replaces = claimant, reference = '', bytes, sharedBytes, spareBytes } = scope
-  if (bytes === undefined) writer.u8(KIND.withScope)
+  const { claimant, replaces = claimant, reference = '', bytes, sharedBytes, spareBytes, upload } = scope
+  if (upload !== undefined) writer.u8(KIND.withUploadScope).u8(upload === 'rename' ? 1 : 0)
+  else if (bytes === undefined) writer.u8(KIND.withScope)
   else if (spareBytes) writer.u8(KIND.withSpareScope).varint(bytes).varint(spareBytes)
   else if (sharedBytes === undefined) writer.u8(KIND.withMeasuredScope).varint(bytes)
   else writer.u8(KIND.withSharedScope).varint(bytes).varint(sharedBytes)

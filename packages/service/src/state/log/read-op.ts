@@ -143,9 +143,12 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
     case KIND.withScope:
     case KIND.withMeasuredScope:
     case KIND.withSpareScope:
+    case KIND.withUploadScope:
     case KIND.withSharedScope: {
-      const scope = {
-        ...(kind !== KIND.withScope && { bytes: reader.varint() }),
+      const scope: ClaimScope = {
+        ...(kind === KIND.withUploadScope
+          ? { upload: codec.flag.read(reader) ? 'rename' : 'keep-name' }
+          : kind !== KIND.withScope && { bytes: reader.varint() }),
         ...(kind === KIND.withSharedScope && { sharedBytes: reader.varint() }),
         ...(kind === KIND.withSpareScope && { spareBytes: reader.varint() }),
         ...readScope(reader)

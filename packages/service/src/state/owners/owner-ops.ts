@@ -3,6 +3,7 @@
  */
 
 import type { CidString, OwnerChanges, Pin } from '@quorate/client/api'
+import type { UploadMerge } from '@quorate/ports'
 import * as codec from '../codec.ts'
 import { binaryCid, decodePin, encodePin, optionalCid } from '../pins/pin-codec.ts'
 import { ownerName } from './stored-owner.ts'
@@ -29,6 +30,8 @@ export interface NewClaim {
    * that much. Only for an upload or a staged version.
    */
   readonly spareBytes?: number | undefined
+  /** Set if the claim comes from an upload (`upload-merge.ts`). Needs `SAFE_DEFAULTS_LEVEL`. */
+  readonly upload?: UploadMerge | undefined
 }
 
 export type OwnerErrorCode =
@@ -49,6 +52,7 @@ export type OwnerErrorCode =
 const UNPINNED = 1
 const WITH_SHARED_BYTES = 2
 const UNPINNED_WITH_SPARE = 3
+const OF_UPLOAD = { 'keep-name': 4, rename: 5 } as const
 
 /**
  * Maximum length of the error of a failed pin. Longer errors are truncated, because the state stores one for each
@@ -60,9 +64,10 @@ export const claimsIn = (operation: OwnerOperation): readonly NewClaim[] =>
   operation.kind === 'owner-claim' ? operation.claims : operation.kind === 'owner-settle' ? [operation.claim] : []
 
 const newClaim: codec.Codec<NewClaim> = {
-  write(writer, { pin, bytes, isUnpinned, replaces, sharedBytes, spareBytes }) {
+  write(writer, { pin, bytes, isUnpinned, replaces, sharedBytes, spareBytes, upload }) {
     const unpinned = spareBytes ? UNPINNED_WITH_SPARE : UNPINNED
-    const flags = isUnpinned === true ? unpinned : sharedBytes === undefined ? 0 : WITH_SHARED_BYTES
+    const plain = upload === undefined ? 0 : OF_UPLOAD[upload]
+    const flags = isUnpinned === true ? unpinned : sharedBytes === undefined ? plain : WITH_SHARED_BYTES
     codec.optionalVarint.write(writer.bytes(encodePin(pin)), bytes)
     optionalCid.write(writer.u8(flags), replaces)
     if (flags === WITH_SHARED_BYTES) writer.varint(sharedBytes!)
@@ -71,6 +76,8 @@ const newClaim: codec.Codec<NewClaim> = {
   read(reader) {
     const [{ pin }, bytes, flags] = [decodePin(reader.bytes()), codec.optionalVarint.read(reader), reader.u8()]
     const claim = { pin, bytes, isUnpinned: flags === UNPINNED, replaces: optionalCid.read(reader) }
+    if (flags === OF_UPLOAD['keep-name']) return { ...claim, upload: 'keep-name' }
+    if (flags === OF_UPLOAD.rename) return { ...claim, upload: 'rename' }
     if (flags === UNPINNED_WITH_SPARE) return { ...claim, isUnpinned: true, spareBytes: reader.varint() }
     return flags === WITH_SHARED_BYTES ? { ...claim, sharedBytes: reader.varint() } : claim
   }

@@ -15,6 +15,7 @@ import { merge, ownerClaimant, successorOf, supersededClaimant } from '../pins/c
 import { unmanaged } from '../pins/marks.ts'
 import { cidFromBytes, encodePin } from '../pins/pin-codec.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
+import { strengthened } from '../pins/upload-merge.ts'
 import { policyIn } from '../policy/policy-writes.ts'
 import { OWNER_PREFIX, type StateStore, type StoreWrite } from '../store/state-store.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
@@ -182,7 +183,9 @@ export class OwnerWrites {
       case 'owner-claim': {
         const refusals = command.claims.flatMap((claim, at) => {
           const claimant = claim.isUnpinned === true ? ownerClaimant(name, 'upload') : ownerClaimant(name)
-          const planned = this.planClaim(step, name, claimant, claim, { isUnlimited: command.isUnlimited })
+          const planned = this.planClaim(step, name, claimant, this.#merged(name, claim), {
+            isUnlimited: command.isUnlimited
+          })
           if ('write' in planned) planned.write()
           else this.#batch.chain(step.index, OUTCOME.error, Buffer.from(planned.code))
           return 'write' in planned ? [] : [{ at, ...planned }]
@@ -204,6 +207,19 @@ export class OwnerWrites {
         }
         return this.#put(step, name, { ...this.get(name)!, isCounted: 1 })
     }
+  }
+
+  /** Merges the claim of an upload with the owner's pin and pending request. */
+  #merged(name: string, claim: NewClaim): NewClaim {
+    const { upload, pin: asked } = claim
+    if (upload === undefined) return claim
+    const content = this.#read(name, asked.cid)
+    const own = ownClaim(content, ownerClaimant(name))
+    const pin = strengthened(content.request?.pin ?? own, asked, upload)
+    // The claim may have been allocated for lower factors. Without allocations, it takes over those of the pin.
+    const isShort = pin.replicationFactorMax > Math.max(asked.replicationFactorMax, asked.allocations.length)
+    const takesOver = pin.replicationFactorMin === -1 || (own !== undefined && isShort)
+    return { ...claim, pin: { ...pin, allocations: takesOver ? [] : asked.allocations } }
   }
 
   #remove(step: CommandContext, owner: StoredOwner): CommandOutcome {

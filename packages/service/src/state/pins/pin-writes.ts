@@ -52,6 +52,7 @@ import {
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import { decodeEntry, encodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
 import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
+import { strengthened } from './upload-merge.ts'
 
 export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cidBytes)
 export const supersededKey = (cidBytes: Uint8Array): string => SUPERSEDED_PREFIX + idOfCid(cidBytes)
@@ -323,11 +324,12 @@ export class PinWrites {
 
   #claim(step: CommandContext, { pin, cidBytes, record }: Command<'pin'>): CommandOutcome {
     if (this.#batch.isErased(pin.cid)) return this.#failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
-    const { claimant = OPERATORS, replaces } = step.scope ?? {}
+    const { claimant = OPERATORS, replaces, upload } = step.scope ?? {}
     const before = this.#read(step, cidBytes)
     const isPlain = step.scope === undefined || (claimant === OPERATORS && !isMarked(pin))
     if (before === undefined && isPlain) return this.#store(step, cidBytes, record, { type: 'pin', pin })
-    const after = withClaim(before, { claimant, pin }, replaces)
+    const merged = upload === undefined ? pin : strengthened(claimOf(before, claimant), pin, upload)
+    const after = withClaim(before, { claimant, pin: merged }, replaces)
     if (before !== undefined && !usesClaims(step, before)) {
       const value = isProtected(before.value) && !isProtected(record) ? encodePin(after.pin) : record
       return this.#store(step, cidBytes, value, changeOf(after, before))

@@ -142,6 +142,8 @@ function setUp({
           logUnpin: async (cid) => (await state.get(cid)) ?? Promise.reject(new PinNotFoundError()),
           logProtection: async () => undefined,
           readBarrier: async () => undefined,
+          hasLevel: () => true,
+          reallocate: async () => true,
           commit: () => assert.fail('not used'),
           removal: () => assert.fail('not used'),
           ...consensus
@@ -638,6 +640,8 @@ describe('an upload', () => {
       connector: embeddedFor([]),
       consensus: {
         readBarrier: async () => void barriers++,
+        // This log merges nothing, so the server must merge the last upload itself.
+        hasLevel: () => elsewhere === undefined,
         logNewPin: async (pin) => void pins.push({ ...pin, ...elsewhere })
       }
     })

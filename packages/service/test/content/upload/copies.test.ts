@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { Shortfall, TrackerStatus } from '@quorate/client/api'
+import { type AddOptions, defaultAddOptions, type Shortfall, type TrackerStatus } from '@quorate/client/api'
 import type { CopyStatus } from '@quorate/ports'
+import { withEnoughCopies } from '../../../src/api/rest/routes/add.ts'
 import { Copies, type CopiesComponents, worse } from '../../../src/content/upload/copies.ts'
 import { awaitCopies } from '../../../src/pins/copies/await-copies.ts'
 import { silent } from '../../cluster/consensus/fakes.ts'
@@ -63,6 +64,37 @@ describe('waiting for copies', () => {
     await turns(5)
     context.mock.timers.tick(5000)
     await waiting
+  })
+
+  it('fails POST /add for a minimum that somebody has set, or for holders that are up', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const call = (peer: string) =>
+      peer === 'b' ? Promise.resolve({ status: 'pinned', error: '' }) : Promise.reject(new Error('it is away'))
+    async function fails(status: string, factor: number, asked: Partial<AddOptions> = {}): Promise<boolean> {
+      const list = () => ['b', 'c'].map((id) => ({ id, holdsPins: true, status: id === 'c' ? status : 'alive' }))
+      const copies = new Copies(
+        { members: { list }, rpc: { call }, logger: silent } as unknown as CopiesComponents,
+        'a'
+      )
+      const allocations = factor === -1 ? [] : ['b', 'c']
+      const pin = testPin(1, { allocations, replicationFactorMin: factor, replicationFactorMax: factor })
+      const root = { name: '', cid: pin.cid, bytes: 0, size: 0, allocations, shortfall: (await copies.wait(pin, {}))! }
+      return await Array.fromAsync(
+        withEnoughCopies(ReadableStream.from([root]), { ...defaultAddOptions, ...asked })
+      ).then(
+        () => false,
+        (error: Error) => error.message.startsWith(`${pin.cid} has fewer copies than the minimum of 2`)
+      )
+    }
+    const outcomes = Promise.all([
+      fails('failed', -1),
+      fails('failed', -1, { replicationFactorMin: -1 }),
+      fails('failed', 2),
+      fails('alive', -1),
+      fails('alive', 2, { allowFewerCopies: true })
+    ])
+    await pass(context, 6000)
+    assert.deepEqual(await outcomes, [false, true, true, true, false])
   })
 
   it('names the minimum only if it is not reached', async (context) => {

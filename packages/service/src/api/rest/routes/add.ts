@@ -15,6 +15,8 @@ import {
   type AddOptions,
   BadRequestError,
   encodeJson,
+  missedMinimum,
+  NotEnoughAllocationsError,
   type Route,
   routes
 } from '@quorate/client/api'
@@ -48,8 +50,31 @@ const OUTPUT_BYTES = 600
 
 export function addRoute(server: RouteServer, peer: ClusterPeer): void {
   uploadRoute(server, routes.add, (entries, { query, sender, signal }) =>
-    withRootWarning((warn) => peerFor(peer, sender).content.add(entries, query, { signal, warn }))
+    withRootWarning((warn) =>
+      withEnoughCopies(peerFor(peer, sender).content.add(entries, query, { signal, warn }), query)
+    )
   )
+}
+
+/**
+ * Whether an upload fails for its missing copies. The default, a copy on every peer, has a minimum that nobody has set.
+ * As in IPFS Cluster, such an upload succeeds while holders are down.
+ */
+export const lacksCopies = ({ shortfall }: AddedOutput, asked: AddOptions): boolean =>
+  shortfall?.minimum !== undefined &&
+  asked.allowFewerCopies !== true &&
+  (shortfall.isExcused !== true || asked.replicationFactorMin !== 0)
+
+/** Passes the output through. Callers take the root as the sign of success, so an error with its CID replaces it. */
+export async function* withEnoughCopies<T extends AddedOutput>(
+  outputs: AsyncIterable<T>,
+  asked: AddOptions
+): AsyncGenerator<T> {
+  let failure: string | undefined
+  for await (const output of outputs)
+    if (lacksCopies(output, asked)) failure = missedMinimum(output)
+    else yield output
+  if (failure !== undefined) throw new NotEnoughAllocationsError(failure)
 }
 
 /** Registers a route that has the same request and response formats as `/add`. */

@@ -10,7 +10,7 @@ import {
   isPrivate,
   type Pin,
   PinNotFoundError,
-  type PinOptions,
+  type PinQuery,
   routes,
   staleHeader
 } from '@quorate/client/api'
@@ -23,7 +23,7 @@ import {
   type Sender,
   withWarning
 } from '@quorate/http'
-import type { ClusterPeer, PinsApi, WarnOptions } from '@quorate/ports'
+import type { ClusterPeer, PinCall, PinsApi } from '@quorate/ports'
 import { contentOfShare, reserveMemory, updatingPin } from '@quorate/rules'
 
 /**
@@ -32,7 +32,7 @@ import { contentOfShare, reserveMemory, updatingPin } from '@quorate/rules'
  */
 const CONCURRENT_CIDS = 16
 
-type Pinning = (pins: PinsApi, call: WarnOptions) => Promise<Pin>
+type Pinning = (pins: PinsApi, call: PinCall) => Promise<Pin>
 
 export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
@@ -49,8 +49,8 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
     return pin
   })
 
-  function pinning({ query, sender, signal, by }: Call<unknown, PinOptions, unknown>, pin: Pinning): Promise<Pin> {
-    const run = () => withWarning((warn) => pin(pins(sender), { signal, warn }))
+  function pinning({ query, sender, signal, by }: Call<unknown, PinQuery, unknown>, pin: Pinning): Promise<Pin> {
+    const run = () => withWarning((warn) => pin(pins(sender), { signal, warn, stated: query.stated }))
     return query.pinUpdate ? updatingPin(peerFor(peer, sender), query.pinUpdate, { signal, by }, run) : run()
   }
   server.object(routes.pin, (call) => pinning(call, (api, own) => api.pin(call.params.cid, call.query, own)))

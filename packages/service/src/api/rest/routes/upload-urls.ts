@@ -13,6 +13,7 @@ import {
   blockFramesType,
   type ErrorCode,
   encodeLine,
+  NotEnoughAllocationsError,
   routes,
   UnauthorizedError,
   type UploadUrlRequest
@@ -40,6 +41,7 @@ import type { AccessTokens, ClusterPeer, StoredToken, TokenRequest } from '@quor
 import { clusterClock } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
 import { discreetError } from '../discreet-error.ts'
+import { lacksCopies } from './add.ts'
 
 const DEFAULT_BYTES = 100_000_000
 const DEFAULT_MS = 600_000
@@ -92,6 +94,7 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
     const signal = AbortSignal.any([gone, ended.signal])
     const admit = ({ owner }: StoredToken): void =>
       requestBudget.begin(owner === undefined ? 'upload URLs' : `the owner ${owner}`, reply.raw)
+    let root: AddedOutput | undefined
     try {
       // Check this peer's capacity first, so that a busy peer refuses the request without consuming the URL. That is
       // possible only if the URL has already been replicated to this peer.
@@ -114,14 +117,21 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
         ...query,
         autoName: isForm(raw) && !URL.parse(raw.url!, 'http://peer')?.searchParams.has('name')
       }
-      let root: AddedOutput | undefined
-      for await (const output of peerFor(peer, sender).content.add(entries, options, { signal, onBlock })) root = output
-      reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
-      reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
+      for await (const output of peerFor(peer, sender).content.add(entries, options, {
+        signal,
+        onBlock,
+        keepsName: true
+      }))
+        root = output
     } catch (error) {
       const cause = refusalOr(error, signal)
       throw ABOUT_UPLOAD.includes(codeOf(cause)) ? cause : discreetError(cause)
     }
+    // The message leaves out the causes, which name the peers.
+    if (lacksCopies(root!, query))
+      throw new NotEnoughAllocationsError(`${root!.cid} is pinned, but has fewer copies than its minimum`)
+    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+    reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
   })
 }
 

@@ -100,7 +100,7 @@ export class TargetCluster {
     const outputs = await this.#retrying(async () => {
       // The archive is opened only when the request reads it, and is closed if the request stops early.
       const file = { path: `${cid}.car`, content: content(this.#call) }
-      return await Array.fromAsync(this.#client.add([file], options, this.#call))
+      return await Array.fromAsync(this.#client.add([file], { ...options, allowFewerCopies: true }, this.#call))
     })
     const root = outputs.at(-1)
     if (pins && root?.cid === cid) return root.shortfall === undefined

@@ -87,7 +87,7 @@ export class LocalVersions implements VersionStore {
         'publish',
         owner
       )
-      const pin = asSuccessor(claim, series)
+      const pin = asSuccessor(await this.#writer.keepingOptions(series, claim, options.name !== ''), series)
       const pending = [{ cid, atMs: clusterClock.now() }, ...series.pending.filter((other) => other.cid !== cid)]
       const change = { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
       if (owner === undefined || keep === undefined) return change

@@ -14,11 +14,13 @@ import {
 } from '@quorate/client/api'
 import type { ChangeOptions } from '@quorate/ports'
 import { ownerIn } from '@quorate/rules'
+import { hasSameFactors } from '../../../pins/requests/pin-request.ts'
 import type { ClaimScope } from '../../../state/log/ops.ts'
 import { claimantOf, type Series, type SeriesWrite } from '../../../state/names/series.ts'
 import { ownClaim } from '../../../state/owners/owned-content.ts'
 import { claimOf, withCopiesOfRoot, withoutPrivacy } from '../../../state/pins/claims.ts'
 import { MANAGED_BY } from '../../../state/pins/marks.ts'
+import { strengthened } from '../../../state/pins/upload-merge.ts'
 import type { OwnerPins } from '../../feature.ts'
 import type { Server } from '../needs.ts'
 
@@ -166,12 +168,25 @@ export class SeriesWriter {
 
   /** Returns what a change needs to publish the claim of a series, or undefined if that claim is not private. */
   async publishing(series: Series, cid: CidString): Promise<{ pin: Pin; bytes: number | undefined } | undefined> {
-    const [owner, claimant] = [ownerIn(series.id), claimantOf(series)]
-    const content = owner === undefined ? undefined : await this.state.owners.content(owner, cid)
-    const claim = content ? ownClaim(content, claimant) : claimOf(await this.state.claims(cid), claimant)
+    const { claim, content } = await this.#claimOf(series, cid)
     if (claim?.private !== true) return undefined
     // An owner's claim without allocations takes over those of the pin.
     return { pin: { ...withoutPrivacy(claim), ...(content && { allocations: [] }) }, bytes: content?.bytes }
+  }
+
+  /**
+   * Merges a new claim with the claim that the series has on the same content, because an upload never weakens a pin.
+   * The revision of the series guards against a concurrent change.
+   */
+  async keepingOptions(series: Series, asked: Pin, isNamed: boolean): Promise<Pin> {
+    const pin = strengthened((await this.#claimOf(series, asked.cid)).claim, asked, isNamed ? 'rename' : 'keep-name')
+    return { ...pin, ...(hasSameFactors(pin, asked) && { allocations: asked.allocations }) }
+  }
+
+  async #claimOf(series: Series, cid: CidString) {
+    const [owner, claimant] = [ownerIn(series.id), claimantOf(series)]
+    const content = owner === undefined ? undefined : await this.state.owners.content(owner, cid)
+    return { content, claim: content ? ownClaim(content, claimant) : claimOf(await this.state.claims(cid), claimant) }
   }
 
   async #planned(cid: CidString, options: PinOptions): Promise<Pin> {

@@ -28,6 +28,7 @@ import type {
 } from '@quorate/ports'
 import { clusterClock, holdMemory, reserveMemory } from '@quorate/rules'
 import { worse } from '../../../content/upload/copies.ts'
+import { mergeOf, optionsOfRoot } from '../../../content/upload/default-name.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
 import { ArrivedBlocks, MAX_LISTED_BLOCKS } from '../arrived-blocks.ts'
 import { MAX_BLOCKS, measureDag } from '../measure.ts'
@@ -282,7 +283,7 @@ class OwnerUpload implements UploadHandler {
     }
     const { bytes } = await this.#measure({ cid, mode: 'direct' })
     await this.#commit(bytes, true, () => this.#request([this.#unpinned({ cid, bytes }, 'direct')]))
-    if (!this.#isUnpinned) await this.#request([{ cid, options: PUBLISHED }])
+    if (!this.#isUnpinned) await this.#request([{ cid, options: PUBLISHED, upload: 'keep-name' }])
   }
 
   async measure(cid: CidString): Promise<number> {
@@ -346,22 +347,22 @@ class OwnerUpload implements UploadHandler {
 
   async #claim(
     roots: readonly MeasuredRoot[],
-    { defaultName, ...options }: UploadPinOptions,
+    options: UploadPinOptions,
     mend: Mend | undefined
   ): Promise<Shortfall | undefined> {
     const { userAllocations: placed } = options
-    const nameOf = async (cid: CidString): Promise<string> =>
-      defaultName === undefined
-        ? options.name
-        : (await this.#parts.peer.ownerClaims.get(this.#room.owner.name, cid, this.#call))?.pin.name || defaultName(cid)
-    const names = await Promise.all(roots.map(({ cid }) => nameOf(cid)))
     const sum = roots.reduce((total, { bytes }) => total + bytes, 0)
     const pins = await this.#commit(sum, roots.length === 1, async () => {
       if (this.#isUnpinned)
         return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive', options.private))))
       if (this.#pinRoot !== undefined) return [await this.#pinRoot(roots[0]!.cid, options, sum)]
       return await this.#request(
-        roots.map((root, at) => ({ ...root, placed, options: { ...options, name: names[at]!, userAllocations: [] } }))
+        roots.map((root) => ({
+          ...root,
+          placed,
+          options: { ...optionsOfRoot(root.cid, options), userAllocations: [] },
+          upload: mergeOf(options)
+        }))
       )
     })
     const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), { ...this.#call, mend }))

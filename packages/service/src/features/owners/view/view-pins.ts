@@ -71,8 +71,16 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
     advised: (error) => error,
     status: new OwnerStatus(parts, owner),
     pins: {
-      pin: async (cid, options, { replaces, ...call }: PinCall = {}) =>
-        shownPin(await pinOne(parts, owner, { cid, options, replaces }, call), members),
+      pin: async (cid, options, { replaces, stated, upload, ...call }: PinCall = {}) =>
+        shownPin(
+          await pinOne(
+            parts,
+            owner,
+            { cid, options, replaces, upload, stated: options.pinUpdate ? undefined : stated },
+            call
+          ),
+          members
+        ),
       async pinMany(requests, call) {
         const refusals = requests.map(({ options }) => refusalOf(owner, options))
         const allowed = requests.filter((_request, at) => refusals[at] === undefined)
