@@ -411,9 +411,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     await add()
     makeReadOnly('a')
     await until(() => /access is refused/.test(ipfs.disks.statuses()[0]!.detail))
-    const blocks = dags.flatMap((dag) => dag.blocks).length
     for (const dag of dags.splice(0)) await ipfs.pinner.unpin(dag.root)
-    assert.equal((await gc()).length, blocks)
+    await assert.rejects(gc(), /not wiped everywhere: cannot rewrite .*a\/00000001\.pack/)
     assert.deepEqual([packsIn('a').length, packsIn('b').length], [1, 0])
   })
 
@@ -427,7 +426,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     for (const list of [disks, disks.toReversed()]) {
       await ipfs.stop()
       await start(...list)
-      assert.deepEqual([await gc(), packsIn('b').length], [[], 1])
+      assert.deepEqual([await collect(ipfs.collector.collect(never, false, false)), packsIn('b').length], [[], 1])
     }
     await ipfs.disks.set([disk('b')])
     assert.ok(await isReadable())

@@ -92,7 +92,8 @@ describe('a wipe', () => {
       await test.pin(large)
       await test.restart()
     }
-    await collect(test.ipfs.collector.collect(never))
+    // An automatic collection spares packs with little garbage.
+    await collect(test.ipfs.collector.collect(never, false, false))
     assert.deepEqual(await onDisk(test.folder, collected), [true, true])
     assert.equal((await wipe(test.ipfs, collected.slice(0, 1))).wiped, 0)
     assert.deepEqual(await onDisk(test.folder, collected), [false, true])
