@@ -62,10 +62,12 @@ export class Entry {
   isOfTree = false
   /** Whether an owner has ever sent or asked for it. Its blocks may then go at any moment while nobody needs them. */
   mayBeSwept = false
-  /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, awaiting, kept, inherited)`. */
+  /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, awaiting, kept, dropped, inherited)`. */
   owed = NOTHING
   /** The extent that the trash keeps. */
   kept = NOTHING
+  /** The extent that the peers keep of a dropped version, unless a disk is full or the name is removed. */
+  dropped = NOTHING
   /** The extent on the disks that a new cluster was given. */
   inherited = NOTHING
   /** The parts of its CAR file that were sent, while the DAG is incomplete. */
@@ -180,6 +182,7 @@ export class Entry {
     const isProtected = claim.isProtected || (holder === 'operator' && this.pin.isProtected)
     this.claims.set(holder, { ...claim, isProtected })
     if (holder === 'operator') this.claims.delete('protection')
+    if (holder === 'version') this.dropped = NOTHING
     if (holder === 'operator' && claim.extent >= this.awaiting) this.doubtSuperseded()
     this.inherited = NOTHING
     this.isInTrash = false
@@ -286,8 +289,21 @@ export class Entry {
     this.release(holder)
   }
 
+  /** Newer versions have displaced it. */
+  dropVersion(): void {
+    // Under another claim, it has no entry in the trash, and a purge would not show in the model.
+    if (this.claims.size === 1 && !this.mayStay) this.dropped = ALL
+    this.release('version')
+  }
+
+  endDropped(): void {
+    this.dropped = NOTHING
+    this.#limitOwed()
+  }
+
   purge(): void {
     this.kept = NOTHING
+    this.dropped = NOTHING
     this.trashed = undefined
     this.isInTrash = false
     this.#changed()
@@ -329,7 +345,7 @@ export class Entry {
   }
 
   #limitOwed(): void {
-    this.owed = Math.min(this.owed, Math.max(this.pin.extent, this.awaiting, this.kept, this.inherited))
+    this.owed = Math.min(this.owed, Math.max(this.pin.extent, this.awaiting, this.kept, this.dropped, this.inherited))
   }
 
   #changed(): void {

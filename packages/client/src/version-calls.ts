@@ -7,18 +7,18 @@ import { formatContentPath, parseCid, parseContentPath } from './api/identifiers
 import type { Pin, PinOptions } from './api/pin-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { routes } from './api/routes.ts'
-import type { Follow, NameVersions } from './api/version-codec.ts'
+import { type Follow, type NameVersions, versionLimits } from './api/version-codec.ts'
 import type { AddSource } from './multipart.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 import { type AddCallOptions, upload } from './upload.ts'
 
 export interface PublishVersionOptions extends AbortOptions {
   /**
-   * How many versions of the name remain pinned, from 1 to 100.
+   * How many versions of the name remain pinned, from 1 to 100, or `all`.
    *
    * @default the name's previous setting, or 5 for its first version
    */
-  readonly keep?: number
+  readonly keep?: number | 'all'
   /** The pin options to use if the content is not pinned yet. */
   readonly pin?: Partial<PinOptions>
 }
@@ -49,16 +49,17 @@ export class VersionCalls {
   }
 
   /**
-   * Publishes a new version: pins the content, waits for its copies, points the name to it, and unpins the oldest
-   * versions.
+   * Publishes a new version: pins the content, waits for its copies, points the name to it, and drops the oldest
+   * versions. The result lists those in `dropped`.
    */
   async publish(name: string, cid: string, options: PublishVersionOptions = {}): Promise<NameVersions> {
-    const query = { keep: options.keep ?? 0, pin: { ...defaultPinOptions, ...options.pin } }
+    const keep = options.keep === 'all' ? versionLimits.all : (options.keep ?? 0)
+    const query = { keep, pin: { ...defaultPinOptions, ...options.pin } }
     return await this.#send.object(routes.publishVersion, { name, cid: parseCid(cid) }, query, options)
   }
 
   /**
-   * Points the name back to a version that is still pinned.
+   * Points the name back to an earlier version. A dropped version is restored first.
    *
    * @param options - `to` is the number of that version. It defaults to the version before the current one
    */

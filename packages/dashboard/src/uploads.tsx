@@ -36,6 +36,8 @@ interface Upload extends Destination {
   readonly hidden: number
   /** The version number. Set once the name points to this upload. */
   readonly version?: number | undefined
+  /** The numbers of the versions that this one has displaced. */
+  readonly dropped?: string | undefined
   readonly bytes: number
   readonly sentBytes: number
   readonly cid: string
@@ -133,8 +135,12 @@ async function send({ id, name, sources, site, folder, choice, controller: { sig
       if (failure !== undefined) throw new Error(failure)
       if (entry.shortfall !== undefined) change(id, { warning: describeShortfall(entry.shortfall) })
     }
-    const published = site === undefined ? undefined : await client.versions.publish(site, cid, { signal })
-    change(id, { cid, version: published?.versions.find((version) => version.cid === cid)?.number })
+    if (site === undefined) return change(id, { cid })
+    const before = await client.versions.list(site, { signal })
+    const { versions } = await client.versions.publish(site, cid, { signal })
+    const find = (cid: string) => versions.find((version) => version.cid === cid)
+    const dropped = before.versions.flatMap((old) => (find(old.cid) ? [] : old.number)).join(', ')
+    change(id, { cid, version: find(cid)?.number, dropped })
   } catch (error) {
     if (!signal.aborted) change(id, { error: messageOf(error) })
   } finally {
@@ -172,7 +178,7 @@ export function Uploads() {
 
 function UploadLine(upload: Upload) {
   const { id, name, site, folder, choices, hidden, version, bytes, sentBytes, cid, error, warning, controller } = upload
-  const { unread = [] } = upload
+  const { unread = [], dropped } = upload
   const cancel = (): void => {
     controller.abort()
     uploads.value = uploads.value.filter((upload) => upload.id !== id)
@@ -219,6 +225,7 @@ function UploadLine(upload: Upload) {
           {version !== undefined && (
             <p>
               Published as version {version} of {site}
+              {dropped && `. Dropped version ${dropped}, see Versions`}
             </p>
           )}
           {hidden > 0 && <p class="quiet">Without {hidden === 1 ? '1 hidden file' : `${hidden} hidden files`}</p>}

@@ -90,6 +90,9 @@ export interface PinCheck {
   readonly detail: string
 }
 
+/** Garbage collection starts when the repository reaches this fraction of its size limit. Kubo has the same default. */
+export const COLLECT_AT = 0.9
+
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number

@@ -24,6 +24,8 @@ export type Removal = Omit<RemovedPin, 'pin'>
 export interface Retention {
   readonly untilMs: number
   readonly mode: PinMode
+  /** True if the content is retained only as a dropped version of a name. A peer that needs the space releases it. */
+  readonly isSoft?: boolean | undefined
 }
 
 /**

@@ -28,6 +28,8 @@ export interface StageOptions extends ChangeOptions {
   readonly keep?: number | undefined
   /** The uploads that contain the content, and whose claims are about to end. */
   readonly parts?: readonly CidString[] | undefined
+  /** True if the content is a dropped version. It is then pinned with its former options, and not the given ones. */
+  readonly isRestore?: boolean | undefined
 }
 
 /** `isLimited` caps the TTL and lifetime of the new IPNS record, as in `PublishOptions`. */
@@ -38,7 +40,7 @@ export interface VersionSwitch {
   readonly cid: CidString
   /** Number of versions to keep. 0 leaves the name's setting unchanged. */
   readonly keep: number
-  /** True if the content is already one of the versions. The list of versions then stays unchanged. */
+  /** True if the content is a version or a dropped one. It then keeps its number, and no version is dropped. */
   readonly isRollback: boolean
 }
 

@@ -173,7 +173,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 1 },
   versions: {
     operations: ['publish', 'publish', 'publish-both', 'rollback', 'name-rm'],
-    options: ['by-cid'],
+    options: ['by-cid', 'dropped'],
     weight: () => 3
   },
   owners: {

@@ -29,14 +29,23 @@ const isSameRoot = ({ item }: Entry, cid: string | undefined): boolean =>
   cid !== undefined && CID.parse(cid).toV1().equals(CID.parse(item.cid).toV1())
 
 /** A pin that a name points to is not removed by `publish`. */
-function dropVersions(world: World, { versions, keep }: NameVersions): void {
-  demand(versions.length <= keep, 'surplus', `the name has ${versions.length} versions, and keeps ${keep}`)
+function dropVersions(world: World, list: NameVersions): void {
+  const { keep } = list
+  const versions = list.versions.filter(({ isPinned }) => !isPinned)
+  const isProtected = (cid: string): boolean =>
+    world.entries.some(({ item, pin }) => item.cid === cid && pin.isProtected)
+  const surplus = versions.slice(keep).filter(({ cid }) => !isProtected(cid))
+  demand(surplus.length === 0, 'surplus', `the name has ${versions.length} versions, and keeps ${keep}`)
   for (const entry of holding(world, 'version')) {
     if (versions.some(({ cid }) => cid === entry.item.cid)) continue
-    demand(versions.length === keep, 'unpinned', `the version ${entry.item.name} has left a list that is not full`)
+    const { cid, name } = entry.item
+    demand(versions.length >= keep, 'unpinned', `the version ${name} has left a list that is not full`)
+    demand(!isProtected(cid), 'unpinned', `the protected version ${name} has left the list`)
+    const isListed = [...list.versions, ...list.dropped].some((version) => version.cid === cid)
+    demand(isListed, 'not-in-trash', `the dropped version ${name} is not listed`)
     const named = [world.feed?.item.cid, versions.find(({ isCurrent }) => isCurrent)?.cid]
     entry.mayStay ||= named.some((cid) => isSameRoot(entry, cid))
-    entry.release('version')
+    entry.dropVersion()
   }
 }
 
@@ -79,6 +88,24 @@ async function followLate(world: World, old: Entry, entry: Entry): Promise<void>
   const copiesOf = await readCopies(world, [...old.item.blocks, ...entry.item.blocks])
   if (entry.item.blocks.some((block) => copiesOf(block).length === 0)) checkContent(world, old, copiesOf)
   await world.request(false, () => upload(client, entry, { noPin: true }))
+}
+
+/** Rolls back to a version that was dropped. That must succeed while the cluster owes its content. */
+async function restoreVersion(world: World, entry: Entry, to: number, at: string | undefined): Promise<boolean> {
+  const { cid, name } = entry.item
+  // The manual asks for `pin restore` first if the content is sharded.
+  const [removed] = await collect(world.cluster.client(at).removedPins({ cids: [cid] }))
+  const claim = { ...ONE_COPY, copies: Math.max(1, removed?.pin.replicationFactorMin ?? 1), privacy: 'public' } as const
+  if (entry.owed < ALL || removed?.pin.type === 'meta-pin' || lacksPeers(world, entry, claim)) return false
+  if (!(await isObtainable(world, entry, ALL))) return false
+  entry.expose()
+  entry.doubtPrivacy()
+  const list = await world.request(false, () => world.cluster.client(at).versions.rollBack('site', { to }))
+  const current = list?.versions.find(({ isCurrent }) => isCurrent)
+  demand(current?.cid === cid && current.number === to, 'unpinned', `${name} is not the current version ${to}`)
+  entry.claim('version', claim)
+  await afterMending(world, entry)
+  return true
 }
 
 export const nameOperations: Operations = {
@@ -152,11 +179,23 @@ export const nameOperations: Operations = {
   rollback: {
     usesClaims: true,
     args: { at: PEER },
+    options: { dropped: FLAG },
     async run(world, args) {
-      if (holding(world, 'version').length < 2) return false
-      const list = await world.request(true, () => world.cluster.client(args.at).versions.rollBack('site'))
-      for (const entry of holding(world, 'version')) entry.doubtPrivacy()
-      if (list !== undefined) dropVersions(world, list)
+      if (holding(world, 'version').length < (args.dropped ? 1 : 2)) return false
+      const { versions } = world.cluster.client(args.at)
+      const before = await world.eventually(() => world.cluster.pins().then(() => versions.list('site')))
+      const previous = before.versions[before.versions.findIndex(({ isCurrent }) => isCurrent) + 1]
+      const target = args.dropped ? before.dropped[0] : previous
+      const entry = world.entries.find(({ item }) => item.cid === target?.cid)
+      if (entry !== undefined && !entry.claims.has('version'))
+        return await restoreVersion(world, entry, target!.number, args.at)
+      if (args.dropped) return false
+      const list = await world.request(true, () => versions.rollBack('site'))
+      for (const { item } of holding(world, 'version')) {
+        const isListed = list?.versions.some(({ cid }) => cid === item.cid) ?? true
+        demand(isListed, 'unpinned', `a rollback has dropped the version ${item.name}`)
+      }
+      for (const held of holding(world, 'version')) held.doubtPrivacy()
       return true
     }
   },
@@ -168,6 +207,7 @@ export const nameOperations: Operations = {
       if (!world.names.delete('site')) return false
       await world.request(false, () => world.cluster.client(args.at).names.remove('site'))
       for (const entry of world.entries) entry.handOver('version')
+      for (const entry of world.entries) entry.endDropped()
       return true
     }
   },

@@ -15,6 +15,7 @@ export async function whileFull(world: World, name: string, args: Args, run: () 
   const withRoom = cluster.takers.filter((peer) => !full.includes(peer)).length
   const hasRoom = name.startsWith('tree-') && withRoom >= minimumOf(world, world.trees.get(args['tree-of'])?.copies)
   world.hadFault = true
+  for (const entry of world.entries) entry.endDropped()
   for (const peer of full) {
     await peer.listDisks(async (disk) => ({ capacity: 1 + (await packBytes(disk)) }))
     await peer.daemon.client.reload()

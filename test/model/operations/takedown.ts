@@ -18,7 +18,9 @@ import { upload } from './pins.ts'
 const INTERRUPT = ['5', '20', '50', '100', '200']
 
 const isNeeded = (entry: Entry): boolean =>
-  entry.mayStay || entry.superseded !== undefined || entry.pin.extent + entry.kept + entry.inherited > NOTHING
+  entry.mayStay ||
+  entry.superseded !== undefined ||
+  entry.pin.extent + entry.kept + entry.dropped + entry.inherited > NOTHING
 
 /** Kills the asked peer during a request, and starts it again. @returns the answer, if it came before */
 async function interrupted<T>(world: World, peer: Peer, afterMs: string, request: Promise<T>): Promise<T | undefined> {

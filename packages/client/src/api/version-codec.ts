@@ -10,29 +10,66 @@ import { readPinOptions, writePinOptions } from './pin-options.ts'
 import { integerParameter, type QueryCodec, textParameter } from './query.ts'
 import * as s from './shape.ts'
 
-export const versionLimits = { defaultKeep: 5, keep: 100 } as const
+export const versionLimits = {
+  defaultKeep: 5,
+  keep: 100,
+  /** The value of `keep` that stands for `all`. A name with this many versions takes no further one. */
+  all: 1000,
+  /** How long a dropped version can be restored. */
+  droppedMs: 30 * 24 * 3_600_000,
+  /** How many dropped versions a name remembers. */
+  dropped: 1000
+} as const
 
-const nameVersion = {
+/**
+ * Parses how many versions a name keeps.
+ *
+ * @param what - names the parameter or option in the error message
+ * @throws {BadRequestError}
+ */
+export function parseKeep(text: string, what = 'parameter keep'): number {
+  if (text === 'all') return versionLimits.all
+  if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= versionLimits.keep) return Number(text)
+  throw new BadRequestError(`${what} must be from 1 to ${versionLimits.keep}, or all, not ${text.slice(0, 40)}`)
+}
+
+const version = {
   /** The version number, starting at 1. */
   number: s.integer,
   cid: s.cid,
   publishedAtMs: s.named('published_at', s.time),
   /** Who published this version. */
-  by: s.text,
+  by: s.text
+}
+
+const nameVersion = {
+  ...version,
   /** Whether the name currently points to this version. */
-  isCurrent: s.named('current', s.boolean)
+  isCurrent: s.named('current', s.boolean),
+  /** True if the version stays because it was restored or pinned, although it is not among the newest `keep`. */
+  isPinned: s.omissible(s.named('pinned', s.omitEmpty(s.boolean)))
 }
 export interface NameVersion extends s.Shape<typeof nameVersion> {}
 const nameVersionCodec: Codec<NameVersion> = s.object('versions', nameVersion)
+
+const droppedVersion = {
+  ...version,
+  /** Until when a rollback can restore this version, unless its space is needed earlier. */
+  keptUntilMs: s.named('kept_until', s.time)
+}
+export interface DroppedVersion extends s.Shape<typeof droppedVersion> {}
+const droppedVersionCodec: Codec<DroppedVersion> = s.object('versions', droppedVersion)
 
 const nameVersions = {
   name: s.text,
   /** The IPNS name, as it is written after `/ipns/`. */
   key: s.text,
-  /** How many versions stay pinned. */
+  /** How many versions stay pinned. `versionLimits.all` stands for all of them. */
   keep: s.integer,
   /** The versions of the name, newest first. */
   versions: s.list(nameVersionCodec),
+  /** The versions that newer ones have displaced, and that can still be restored, newest first. */
+  dropped: s.list(droppedVersionCodec),
   /** Content that is pinned for this name but has not been published yet. */
   pending: s.list(s.object('versions', { cid: s.cid, sinceMs: s.named('since', s.time) }))
 }
@@ -62,14 +99,12 @@ export interface PublishVersionQuery {
 
 export const publishVersionQuery: QueryCodec<PublishVersionQuery> = {
   read(query) {
-    const keep = integerParameter(query, 'keep', 0)
-    if (textParameter(query, 'keep') !== '' && (keep < 1 || keep > versionLimits.keep))
-      throw new BadRequestError(`parameter keep must be from 1 to ${versionLimits.keep}, not ${keep}`)
-    return { keep, pin: readPinOptions(query) }
+    const keep = textParameter(query, 'keep')
+    return { keep: keep === '' ? 0 : parseKeep(keep), pin: readPinOptions(query) }
   },
   write({ keep, pin }) {
     const query = writePinOptions(pin)
-    if (keep !== 0) query.set('keep', String(keep))
+    if (keep !== 0) query.set('keep', keep === versionLimits.all ? 'all' : String(keep))
     return query
   }
 }

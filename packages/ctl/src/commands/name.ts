@@ -109,7 +109,7 @@ export const commands: readonly CommandEntry[] = [
   },
   {
     name: 'name rollback',
-    describe: 'Switch a name to an earlier version',
+    describe: 'Switch a name to an earlier version, also a dropped one',
     load: async () => (await import('./publish.ts')).nameRollback
   },
   {

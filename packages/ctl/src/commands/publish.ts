@@ -4,11 +4,11 @@
  */
 
 import { realpathSync } from 'node:fs'
-import { formatTime, type NameVersions, nameVersionsCodec, versionLimits } from '@quorate/client'
+import { formatTime, type NameVersions, nameVersionsCodec, parseKeep, versionLimits } from '@quorate/client'
 import type { Command } from '../command.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { printable } from '../layout.ts'
+import { layoutSecond, printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
 import { openBar } from '../progress.ts'
 import { refuseSecrets, secretFlags } from '../secrets.ts'
@@ -25,12 +25,12 @@ const {
 } = pinFlags
 
 export const command: Command = {
-  examples: ['publish --name blog ./public', 'publish --name blog --hidden --keep 10 ./public'],
+  examples: ['publish --name blog ./public', 'publish --name blog --hidden --keep all ./public'],
   options: {
     name: { alias: 'n', type: 'string', default: '', describe: 'The name to switch, from `name create`' },
     keep: {
       type: 'string',
-      describe: `How many versions stay pinned. By default as many as before, at first ${versionLimits.defaultKeep}`
+      describe: `How many versions stay pinned, or all. By default as many as before, at first ${versionLimits.defaultKeep}`
     },
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files, such as .well-known' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID' },
@@ -49,9 +49,7 @@ export const command: Command = {
     const { client, signal } = context
     const name = args.text('name')
     if (name === '') throw new CtlError('option --name is missing. Create a name with: quorate-ctl name create blog')
-    const keep = args.has('keep') ? args.integer('keep') : 0
-    if (args.has('keep') && (keep < 1 || keep > versionLimits.keep))
-      throw new CtlError(`option --keep must be from 1 to ${versionLimits.keep}, not ${keep}`)
+    const keep = args.has('keep') ? args.parsed('keep', (text) => parseKeep(text, 'it')) : 0
     const pin = readPinFlags(args)
     const timeoutMs = readWaitTimeout(args)
     const quiet = args.flag('quiet')
@@ -67,13 +65,28 @@ export const command: Command = {
     const cid = await uploadVersion(context, { source: folder, name, pin, keep, walk, bar }).finally(() => bar?.clear())
     const timeout = timeoutMs > 0 ? [AbortSignal.timeout(timeoutMs)] : []
     const options = { keep, pin, signal: AbortSignal.any([signal, ...timeout]) }
+    const before = await client.versions.list(name, { signal })
     const versions = await client.versions.publish(name, cid, options).catch((cause: unknown) => {
       if (timeout[0]?.aborted !== true) throw cause
       const message = `${cid} did not get its copies within ${timeoutMs} ms. See quorate-ctl name versions ${name}`
       throw new CtlError(message, { exitCode: exitCodes.timedOut, cause })
     })
     await context.print(nameVersionsCodec, versions, quiet ? () => cid : layoutCurrent)
+    for (const line of describeDropped(before, versions)) await context.io.writeErr(`${line}\n`)
   }
+}
+
+/** Names each version that a publication has dropped, and says how to get it back. */
+function describeDropped(before: NameVersions, { name, versions, dropped }: NameVersions): string[] {
+  const gone = before.versions.filter(({ cid }) => !versions.some((version) => version.cid === cid))
+  return gone.map(({ number, cid }) => {
+    const keptUntilMs = dropped.find((version) => version.cid === cid)?.keptUntilMs
+    const advice =
+      keptUntilMs === undefined
+        ? 'Its content is not kept'
+        : `Restore it until ${layoutSecond(keptUntilMs)} with: quorate-ctl name rollback ${printable(name)} ${number}`
+    return `dropped version ${number}: ${cid}. ${advice}`
+  })
 }
 
 /**
@@ -127,11 +140,15 @@ function layoutCurrent({ name, key, versions }: NameVersions): string {
   return `${printable(name)} ${state}\n/ipns/${key}`
 }
 
-function layoutVersions({ name, versions, pending }: NameVersions): string {
+function layoutVersions({ name, versions, dropped, pending }: NameVersions): string {
   const lines = [
     ...pending.map(({ cid, sinceMs }) => `- | ${cid} | ${formatTime(sinceMs)} | not published yet`),
     ...versions.map(({ number, cid, publishedAtMs, by, isCurrent }) =>
       [number, cid, formatTime(publishedAtMs), printable(by), ...(isCurrent ? ['current'] : [])].join(' | ')
+    ),
+    ...dropped.map(
+      ({ number, cid, publishedAtMs, by, keptUntilMs }) =>
+        `${number} | ${cid} | ${formatTime(publishedAtMs)} | ${printable(by)} | dropped, kept until ${formatTime(keptUntilMs)}`
     )
   ]
   return lines.join('\n') || `${printable(name)} has no versions`

@@ -28,6 +28,13 @@ export interface Embedder {
   /** Called when the node may have lost pins. */
   onPinsLost(): void
   /**
+   * Called if the repository is still nearly full after a garbage collection. The embedder may unpin content that it
+   * can do without, and the node then collects again.
+   *
+   * @returns whether anything was unpinned
+   */
+  makeRoom?(signal: AbortSignal): Promise<boolean>
+  /**
    * Called before the node grants a lease, unless the embedder has not yet seen an empty list of leases since the last
    * call. The embedder must end the leases. Without this method, the node grants none.
    *

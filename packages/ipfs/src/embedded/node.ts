@@ -76,6 +76,8 @@ export interface NodeEmbedder {
   onPinsLost(): void
   /** See `Embedder.onLease`. Resolves to undefined if the node must not grant leases now. */
   onLease?(): Promise<string | undefined>
+  /** See `Embedder.makeRoom`. */
+  makeRoom?(signal: AbortSignal): Promise<boolean>
   /** See `Embedder.mayReveal`. */
   mayReveal?(cid: string, signal: AbortSignal): Promise<boolean>
   /** Called when a block was deleted, lost, moved or made private. */
@@ -195,7 +197,12 @@ export class EmbeddedNode {
       { folder: init.folder }
     )
     this.searches = new Searches({ blocks, upkeep: this.#upkeep }, init.folder)
-    this.collector = new Collector({ garbage: this.garbage, repoStat: () => this.writer.repoStat(), logger })
+    this.collector = new Collector({
+      garbage: this.garbage,
+      repoStat: () => this.writer.repoStat(),
+      makeRoom: async (signal) => (await embedder.makeRoom?.(signal)) ?? false,
+      logger
+    })
     this.#scrubber = new Scrubber({ blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
     this.#sealer = new PackSealer({ blocks, repoStat: () => this.writer.repoStat() })
     const shared = {

@@ -32,7 +32,7 @@ const job = queryOptional('job', (text) => {
 })
 
 const keepQuery = queryOf<{ readonly keep?: number | undefined }>({
-  keep: unlessAbsent(queryInteger('keep', 0, 0, versionLimits.keep))
+  keep: unlessAbsent(queryInteger('keep', 0, 0, versionLimits.all))
 })
 
 const versionQuery: QueryCodec<{

@@ -32,7 +32,7 @@ export const versionRoutes = {
     params: nameParams,
     answer: objectOf(nameVersionsCodec),
     meaning:
-      'Lists the [versions](../start/website.md#versions) of an IPNS name: its current content, and earlier content that stays pinned for a rollback.'
+      'Lists the [versions](../start/website.md#versions) of an IPNS name: its current content, earlier content that stays pinned for a rollback, and in `dropped` the versions that a rollback can still restore.'
   }),
   uploadVersion: route('POST', '/versions/:name/upload', {
     role: 'pin',
@@ -60,7 +60,7 @@ export const versionRoutes = {
     ],
     answer: objectOf(nameVersionsCodec),
     meaning:
-      'Publishes a CID as the new version of an IPNS name. The peer pins the CID, waits for its copies, and points the name to it. If the name then has more than `keep` versions, the oldest are unpinned.'
+      'Publishes a CID as the new version of an IPNS name. The peer pins the CID, waits for its copies, and points the name to it. If the name then has more than `keep` versions, the oldest are dropped, and the answer lists them in `dropped`. `keep=all` drops none.'
   }),
   rollBack: route('POST', '/versions/:name/rollback', {
     role: 'pin',
@@ -70,7 +70,7 @@ export const versionRoutes = {
     query: rollBackQuery,
     parameters: ['to'],
     answer: objectOf(nameVersionsCodec),
-    meaning: 'Points an IPNS name back to one of its earlier versions.'
+    meaning: 'Points an IPNS name back to one of its earlier versions. A dropped version is restored first.'
   }),
   follows: route('GET', '/follows', {
     role: 'read',

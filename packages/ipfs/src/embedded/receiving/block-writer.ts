@@ -6,11 +6,11 @@
 import { errorCode } from '@quorate/base'
 import { withRoom } from '@quorate/base/disk'
 import type { CID } from 'multiformats/cid'
-import type { RepoStat } from '../../connector.ts'
+import { COLLECT_AT, type RepoStat } from '../../connector.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
 import { erasedError, IpfsRequestError } from '../../errors.ts'
 import type { BlockStore } from '../store/block-store.ts'
-import { COLLECT_AT, type Collector } from '../store/collector.ts'
+import type { Collector } from '../store/collector.ts'
 import type { Garbage } from '../store/garbage.ts'
 import type { RepoLimit } from '../store/repo-limit.ts'
 

@@ -4,12 +4,10 @@
  */
 
 import { errorMessage, type Logger, pause } from '@quorate/base'
-import type { RepoStat } from '../../connector.ts'
+import { COLLECT_AT, type RepoStat } from '../../connector.ts'
 import { COPY_SHARE } from './compaction.ts'
 import type { Garbage } from './garbage.ts'
 
-/** Garbage collection starts when the repository reaches this fraction of its size limit. Kubo has the same default. */
-export const COLLECT_AT = 0.9
 /**
  * If the repository is still nearly full after a collection, the next automatic collection waits until the repository
  * has grown by this fraction of its limit, or is completely full. This avoids frequent collections, each of which walks
@@ -30,6 +28,8 @@ const LOOK_INTERVAL_MS = 20
 export interface CollectorComponents {
   readonly garbage: Garbage
   readonly repoStat: () => RepoStat
+  /** See `Embedder.makeRoom`. */
+  readonly makeRoom: (signal: AbortSignal) => Promise<boolean>
   readonly logger: Logger
 }
 
@@ -45,6 +45,8 @@ export class Collector {
    * True if pins or uploads were removed since the last collection began, so that another collection may free space.
    */
   #mayHaveGarbage = true
+  /** False if the embedder has answered since the last removal that it has nothing to release. */
+  #mayMakeRoom = true
   /** The size of the repository at the end of the last successful collection. */
   #bytesAfterCollection = 0
   /**
@@ -74,6 +76,7 @@ export class Collector {
   /** Records that a pin or an upload was removed, so that the next collection may find garbage. */
   noteGarbage(): void {
     this.#mayHaveGarbage = true
+    this.#mayMakeRoom = true
   }
 
   /**
@@ -91,7 +94,7 @@ export class Collector {
     // Wait for up to two collections. The first may have been running already, and then does not delete blocks that
     // became garbage after it began.
     for (let round = 0; round < 2 && exceeds(COLLECT_AT); round++) {
-      this.#collectIfUseful(exceeds(1))
+      this.#collectIfUseful(() => exceeds(1))
       const collecting = this.#collecting
       const part = 1 - Math.min(COPY_SHARE, COPY_BYTES / this.#parts.repoStat().storageMaxBytes)
       if (collecting === undefined || !exceeds(part)) return
@@ -108,29 +111,39 @@ export class Collector {
   /**
    * Starts an automatic collection if one is likely to free space.
    *
-   * @param isFull - true if a new block does not fit into the repository
+   * @param isFull - returns whether a new block does not fit into the repository
    */
-  #collectIfUseful(isFull: boolean): void {
+  #collectIfUseful(isFull: () => boolean): void {
     const { repoSizeBytes, storageMaxBytes } = this.#parts.repoStat()
     const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
     const isDue = performance.now() - (this.#collectFailure?.atMs ?? Number.NEGATIVE_INFINITY) >= COLLECT_RETRY_MS
-    if (this.#isStarted && !this.#stopping.signal.aborted && this.#mayHaveGarbage && isDue && (hasGrown || isFull)) {
-      this.#collecting ??= this.#collectAutomatically().finally(() => {
+    const mayFree = this.#mayHaveGarbage || this.#mayMakeRoom
+    if (this.#isStarted && !this.#stopping.signal.aborted && mayFree && isDue && (hasGrown || isFull())) {
+      this.#collecting ??= this.#collectAutomatically(isFull).finally(() => {
         this.#collecting = undefined
       })
     }
   }
 
   /**
-   * Runs a garbage collection, and yields the CID of each deleted block.
+   * Runs a garbage collection, and yields the CID of each deleted block. It is repeated while the repository stays
+   * nearly full and the embedder releases content.
    *
    * @param wipesRemains - false if only space is needed. Whoever asks for a collection may need the bytes to be gone
+   * @param isFull - as in `#collectIfUseful`
    */
-  async *collect(signal: AbortSignal, collectsUnknown = false, wipesRemains = true): AsyncGenerator<{ cid: string }> {
-    this.#mayHaveGarbage = false
+  async *collect(
+    signal: AbortSignal,
+    collectsUnknown = false,
+    wipesRemains = true,
+    isFull = () => false
+  ): AsyncGenerator<{ cid: string }> {
     try {
-      for await (const cid of this.#parts.garbage.collect(signal, collectsUnknown, wipesRemains))
-        yield { cid: cid.toString() }
+      do {
+        this.#mayHaveGarbage = false
+        for await (const cid of this.#parts.garbage.collect(signal, collectsUnknown, wipesRemains))
+          yield { cid: cid.toString() }
+      } while (await this.#madeRoom(signal, isFull))
       this.#bytesAfterCollection = this.#parts.repoStat().repoSizeBytes
       this.#collectFailure = undefined
     } catch (error) {
@@ -139,11 +152,20 @@ export class Collector {
     }
   }
 
-  async #collectAutomatically(): Promise<void> {
+  async #madeRoom(signal: AbortSignal, isFull: () => boolean): Promise<boolean> {
+    const { repoSizeBytes, storageMaxBytes } = this.#parts.repoStat()
+    if (repoSizeBytes < COLLECT_AT * storageMaxBytes && !isFull()) return false
+    this.#mayMakeRoom = false
+    const hasReleased = await this.#parts.makeRoom(signal)
+    this.#mayMakeRoom ||= hasReleased
+    return hasReleased
+  }
+
+  async #collectAutomatically(isFull: () => boolean): Promise<void> {
     const { repoSizeBytes: bytesBefore, storageMaxBytes } = this.#parts.repoStat()
     let blocks = 0
     try {
-      for await (const _cid of this.collect(this.#stopping.signal, false, false)) blocks++
+      for await (const _cid of this.collect(this.#stopping.signal, false, false, isFull)) blocks++
       this.#parts.logger.info(
         { blocks, bytesBefore, bytes: this.#parts.repoStat().repoSizeBytes, storageMaxBytes },
         'collected garbage because the repository is nearly full'

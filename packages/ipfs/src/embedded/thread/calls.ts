@@ -30,6 +30,7 @@ import type { Handler, ServedCall } from './channel.ts'
 export interface EmbedderCalls {
   missingPins(call: ServedCall): AsyncIterable<PinRoot>
   onLease(call: ServedCall): Promise<string | undefined>
+  makeRoom(call: ServedCall): Promise<boolean>
   mayReveal(call: ServedCall, cid: CidString): Promise<boolean>
 }
 
@@ -68,7 +69,9 @@ export const directCalls = {
   visibilityOf: async ({ node }, cids: readonly CidString[]) =>
     cids.map((cid) => node.publicity.visibilityOf(parseCid(cid))),
   arePublic: ({ node }, cids: readonly CidString[]) => node.pins.arePublic(cids),
-  withhold: ({ node }, cid: CidString) => node.publicity.withhold(parseCid(cid)),
+  withhold: ({ node }, cid: CidString) =>
+    // The embedder withholds what it retains, and may be willing to release that in `makeRoom`.
+    node.publicity.withhold(parseCid(cid)).finally(() => node.collector.noteGarbage()),
   isUpgrading: async ({ node }) => node.publicity.isUpgrading,
   endUpgrade: ({ node }) => node.publicity.endUpgrade(),
   swarmPeers: async ({ node }) => node.network.peers()

@@ -50,6 +50,7 @@ const [{ init, removals }] = (await once(port, 'message')) as [WorkerData]
 const node = new EmbeddedNode(init, logger, {
   missingPins: (signal) => embedder.stream('missingPins', [], { signal }),
   onLease: () => embedder.call('onLease', []).result,
+  makeRoom: (signal) => embedder.call('makeRoom', [], { signal }).result,
   mayReveal: (cid, signal) => embedder.call('mayReveal', [cid], { signal }).result,
   onRemoval: () => Atomics.add(removals, 0, 1),
   onPinsLost: () => post({ type: 'pins-lost' }),

@@ -30,6 +30,7 @@ import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
+import { withDropped } from '../../state/names/dropped-versions.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
 import { metricTtlMs } from '../shared/components.ts'
@@ -137,7 +138,7 @@ export async function openServerParts(
       ownPins: state,
       holdsPins: true,
       trash,
-      trashPages: (options) => state.trashPages(options),
+      trashPages: (options) => withDropped(state, state.trashPages(options)),
       foundingId: () => server.founding.known()?.id,
       onPing: (peer, value) => server.members.noteNode(peer, parsePing(value)?.node),
       monitor,

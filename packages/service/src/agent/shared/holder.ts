@@ -6,7 +6,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
-import type { Pins, Retention } from '@quorate/ports'
+import type { KeptLookUp, Pins, Retention } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { noteLeases } from '../../node/data-folder/markers.ts'
@@ -52,7 +52,10 @@ export function createHolder(
   }
   const folders = folderLayout(config.folder)
   const member = () => memberIn(members, id)
-  const { lookUp } = trash
+  const lookUp: KeptLookUp = async (cid, options) => {
+    const found = await trash.lookUp(cid, options)
+    return found.kept !== undefined && tracker.soft?.isReleased(found.kept) ? { ...found, kept: undefined } : found
+  }
   const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
   const sizeOf: CopiesConfirmedComponents['sizeOf'] = async (pin, options) => {
     const roots = [{ cid: pin.cid, mode: pin.mode }]
@@ -93,6 +96,7 @@ export function createHolder(
       keptPins: keptPinsOf(pins, connector, calls, () => tracker)
     }),
     onPinsLost: () => tracker.compare(),
+    makeRoom: async (signal) => (await tracker.soft?.release(signal)) ?? false,
     // A storing member may not ask a server about a block.
     mayReveal: async (cid, signal) => storingOf(id) !== undefined || (await pins.mayReveal(cid, { signal })),
     async onLease() {
@@ -134,7 +138,7 @@ export function createHolder(
       },
       lookUp: async (cid, options = {}) => {
         await caughtUp(options)
-        return await trash.lookUp(cid, options)
+        return await lookUp(cid, options)
       },
       fences: pins.fences,
       async passFence(fence, options) {

@@ -74,7 +74,7 @@ export const clientMethods = {
         latest: pinRecord.optional(),
         /** See `KeptLookUp`. */
         versionAtMs: count.optional(),
-        kept: z.object({ untilMs: count, mode: pinMode }).optional(),
+        kept: z.object({ untilMs: count, mode: pinMode, isSoft: z.boolean().optional() }).optional(),
         isHidden: z.boolean().optional(),
         /**
          * The pin as the API lists it. Set only if that differs from `pin`, which happens when the pin also has a

@@ -42,7 +42,7 @@ const optionalNumber = z.number().optional()
 const keyOptions = { keyType: z.enum(['ed25519', 'rsa']).optional(), bits: optionalNumber }
 const publishOptions = { ttlMs: optionalNumber, lifetimeMs: optionalNumber, ifValue: z.string().optional(), isLimited }
 const parts = z.array(cid).max(syncLimits.parts).optional()
-const stageOptions = { by, bytes: count.optional(), keep: count.optional(), parts }
+const stageOptions = { by, bytes: count.optional(), keep: count.optional(), parts, isRestore: z.boolean().optional() }
 
 /** `OwnNames`, without the operations that return private keys. */
 export const nameCalls = {
@@ -65,7 +65,7 @@ export const versionCalls = {
   switchTo: value(
     'Series.switchTo',
     'switch a name',
-    [{ which }, { cid, keep: count.max(versionLimits.keep), isRollback: z.boolean() }],
+    [{ which }, { cid, keep: count.max(versionLimits.all), isRollback: z.boolean() }],
     { by, isLimited },
     { json: z.string(), revision: count, index }
   )

@@ -23,4 +23,7 @@ export type Peer = Pick<
   | 'status'
   | 'refuseIfReadOnly'
 >
-export type Server = Pick<ServerParts, 'consensus' | 'state' | 'pins' | 'shards' | 'privacy' | 'isLeader' | 'checks'>
+export type Server = Pick<
+  ServerParts,
+  'raft' | 'keptContent' | 'consensus' | 'state' | 'pins' | 'shards' | 'privacy' | 'isLeader' | 'checks'
+>

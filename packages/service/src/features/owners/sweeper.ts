@@ -15,6 +15,7 @@ import { ApiError } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { Member, Members, PinsetChange } from '@quorate/ports'
 import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../../cluster/rpc/schemas.ts'
+import { droppedUntilMs } from '../../state/names/dropped-versions.ts'
 import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owners/owned-content.ts'
 import type { StoredOwner } from '../../state/owners/stored-owner.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
@@ -156,6 +157,14 @@ export class Sweeper extends LoopWorker {
       const unused = strays.due(MAX_DISCARDED_ROOTS - due.length - count)
       if (due.length + taken.length + count + unused.length === 0) return
       this.activity.begin('removed pins deleted')
+      // The members retain a dropped version for as long as its leftover has a size, so that must end first.
+      const retained = due.filter(({ owner, cid, bytes }) => bytes > 0 && droppedUntilMs(state, cid, owner) > 0)
+      for (const [owner, own] of Map.groupBy(retained, ({ owner }) => owner))
+        await log.sweep(
+          owner,
+          own.map((found) => ({ ...found, remains: true })),
+          call
+        )
       const content = {
         roots: [...due.map(rootOf), ...oldRoots, ...unused.map(({ cid }) => rootOf({ cid, mode: 'recursive' }))],
         blocks: taken.flatMap(({ blocks }) => blocks),

@@ -7,6 +7,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims, Replacement } from '@quorate/client/api'
 import type { Claim } from '@quorate/ports'
 import { clusterClock, ownerIn } from '@quorate/rules'
+import { softDeadlineOf } from '../../state/names/dropped-versions.ts'
 import { claimantOf, nameFor, pointsInto, seriesWith } from '../../state/names/series.ts'
 import {
   type ClaimedPin,
@@ -42,12 +43,13 @@ export async function whyKept(
       held.push({ claimant, pin: claimOfRoot(pin, claimed!.pin) })
   }
   const claims = held.map((claim) => describe(claim, state))
+  const keptUntilMs = entry === undefined ? 0 : Math.max(entry.keptUntilMs ?? 0, softDeadlineOf(state, entry.pin))
   if (
     entry !== undefined &&
-    !clusterClock.hasPassed(entry.keptUntilMs ?? 0) &&
+    !clusterClock.hasPassed(keptUntilMs) &&
     !keepsAllOf(withoutOwners(claimed)?.pin, entry.pin)
   )
-    claims.push({ holder: 'trash', id: entry.by, pin: { ...entry.pin, expireAtMs: entry.keptUntilMs } })
+    claims.push({ holder: 'trash', id: entry.by, pin: { ...entry.pin, expireAtMs: keptUntilMs } })
   const names = [...state.names().values()].filter(({ published }) => pointsInto(published?.value, cid))
   return { cid, claims, names: names.map(({ label }) => label).sort() }
 }

@@ -11,6 +11,7 @@
  * - `retries.ts` repeats failed operations on request.
  * - `comparisons.ts` finds missed changes by comparing the pinset with the IPFS node.
  * - `kept-copies.ts` unpins removed content after its retention period.
+ * - `soft-copies.ts` unpins dropped versions earlier if the disk is nearly full.
  * - `leases.ts` ends the leases of writes that were copied before their commit.
  * - `unexplained.ts` finds the node's pins that have no reason.
  * - `last-versions.ts` remembers the last complete version of each tree of files.
@@ -66,6 +67,7 @@ import { ownCopies } from './own-copies.ts'
 import { Retries, type RetryParts } from './retries.ts'
 import type { BeforeFetch, PredecessorOf, ReasonToKeep } from './run.ts'
 import { Runner } from './runner.ts'
+import { SoftCopies } from './soft-copies.ts'
 import { StatusReader } from './status.ts'
 import { countStatuses } from './status-counts.ts'
 import { listUnexplained, releaseUnexplained, type UnexplainedComponents } from './unexplained.ts'
@@ -131,6 +133,7 @@ interface Parts {
   readonly availability: AvailabilityProbe
   readonly status: StatusReader
   readonly kept: KeptCopies
+  readonly soft: SoftCopies
   readonly leases: Leases
   readonly unexplained: UnexplainedComponents
   readonly versions: LastVersions
@@ -209,6 +212,7 @@ export class LocalPinTracker implements PinTracker {
     const status = new StatusReader({ ...shared, runner, comparisons, config: this.#config })
     const availability = new AvailabilityProbe({ ...shared, runner })
     const kept = new KeptCopies(shared)
+    const soft = new SoftCopies({ ...shared, kept })
     const pass = async (fence: number, options: AbortOptions): Promise<number> => {
       const reached = await passFence(fence, options)
       await this.#inbox.caughtUp()
@@ -224,6 +228,7 @@ export class LocalPinTracker implements PinTracker {
       }
       availability.written(updates)
       kept.written(updates)
+      soft.written(updates)
       this.#awaited.written(updates)
       this.#followers.written(updates)
     }
@@ -236,6 +241,7 @@ export class LocalPinTracker implements PinTracker {
       availability,
       status,
       kept,
+      soft,
       leases,
       unexplained,
       versions,
@@ -245,6 +251,7 @@ export class LocalPinTracker implements PinTracker {
     }
     runner.start()
     void kept.releaseAll()
+    soft.start()
     availability.start()
     leases.start()
     if (shared.member !== undefined) void this.#followRights(shared.member)
@@ -263,6 +270,7 @@ export class LocalPinTracker implements PinTracker {
     await parts.leases.stop()
     await parts.comparisons.stop()
     await parts.checks.stop()
+    await parts.soft.stop()
     await parts.kept.stop()
     await parts.availability.stop()
     await parts.runner.stop()
@@ -337,6 +345,11 @@ export class LocalPinTracker implements PinTracker {
   /** Queues an unpin for retained content whose entry has been purged from the trash. */
   async releaseKept(): Promise<void> {
     await this.#started().kept.releaseAll()
+  }
+
+  /** This peer's copies of dropped versions. Undefined until the tracker has started. */
+  get soft(): Pick<SoftCopies, 'isReleased' | 'release'> | undefined {
+    return this.#parts?.soft
   }
 
   /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */

@@ -12,6 +12,7 @@ import { clusterClock } from '@quorate/rules'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { batchLimits } from '../../state/log/ops.ts'
+import { type DroppedState, softEntryOf } from '../../state/names/dropped-versions.ts'
 import { claimOf, isOfTree, OPERATORS, rootClaimant, withoutOwners } from '../../state/pins/claims.ts'
 import { isTreeUpload, likelyLineageOf, lineageOf, userMetadata, withoutMarks } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
@@ -26,7 +27,7 @@ import { listShards, type ShardList } from '../shards/shard-list.ts'
 import { type FoundContent, type KeptContent, worstContent } from './kept-content.ts'
 
 export interface LocalTrashComponents {
-  readonly state: Pick<PinsetState, 'withEntry' | 'latestRoot' | 'treeOf' | 'trashPages' | 'get' | 'claims' | 'denials'>
+  readonly state: DroppedState & Pick<PinsetState, 'latestRoot' | 'treeOf' | 'trashPages' | 'get' | 'denials'>
   readonly shards: Pick<ShardClaims, 'finish'>
   readonly consensus: Pick<RaftConsensus, 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
@@ -46,10 +47,12 @@ export class LocalTrash implements Trash {
   }
 
   readonly lookUp: KeptLookUp = async (cid, { lineage } = {}) => {
-    const { pin, entry } = await this.#parts.state.withEntry(cid)
+    const { pin, entry: removed } = await this.#parts.state.withEntry(cid)
+    const isSoft = clusterClock.hasPassed(removed?.keptUntilMs ?? 0)
+    const entry = isSoft ? await softEntryOf(this.#parts.state, cid, removed) : removed
     const untilMs = entry?.keptUntilMs ?? 0
     const isKept = entry !== undefined && !clusterClock.hasPassed(untilMs) && !keepsAllOf(pin, entry.pin)
-    const kept = isKept ? { untilMs, mode: entry.pin.mode } : undefined
+    const kept = isKept ? { untilMs, mode: entry.pin.mode, ...(isSoft && { isSoft }) } : undefined
     if (lineage === undefined) return { pin, kept }
     const latest = await this.#parts.state.latestRoot(lineage)
     const { current, staged } = this.#parts.state.treeOf(lineage) ?? {}

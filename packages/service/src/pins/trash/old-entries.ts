@@ -1,12 +1,14 @@
 /**
  * The background worker `trash`. On the leader, it purges old entries from the trash, including the entries of owners.
- * An entry is purged seven days after the removal, or after `cluster.keep_removed` if that is longer.
+ * An entry is purged seven days after the removal, or after `cluster.keep_removed` if that is longer. The entry of a
+ * dropped version stays until the deadline of that version.
  */
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import { softDeadlineOf } from '../../state/names/dropped-versions.ts'
 import { successorOf } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
@@ -20,7 +22,7 @@ const SWEEP_INTERVAL_MS = 3_600_000
 const LONGEST_INTERVAL_MS = 24 * 3_600_000
 
 export interface OldEntriesComponents {
-  readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
+  readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims' | 'series'>
   readonly consensus: Pick<RaftConsensus, 'commit'>
   readonly isLeader: () => boolean
   /**
@@ -30,8 +32,6 @@ export interface OldEntriesComponents {
   readonly commonTime: (options: AbortOptions) => Promise<number>
   readonly logger: Logger
 }
-
-const endOf = ({ removedAtMs, keptUntilMs = 0 }: TrashEntry): number => Math.max(removedAtMs + TRASH_MS, keptUntilMs)
 
 export class OldEntries extends LoopWorker {
   readonly #parts: OldEntriesComponents
@@ -70,6 +70,8 @@ export class OldEntries extends LoopWorker {
     let waitMs = LONGEST_INTERVAL_MS
     const sweep = async (page: readonly TrashEntry[], owner?: string): Promise<void> => {
       nowMs ??= await commonTime(options)
+      const endOf = ({ pin, removedAtMs, keptUntilMs = 0 }: TrashEntry): number =>
+        Math.max(removedAtMs + TRASH_MS, keptUntilMs, softDeadlineOf(state, pin, owner))
       const due = page.filter((entry) => endOf(entry) <= nowMs!)
       // A replaced pin enters the trash at once, but its content stays pinned until the new pin has enough copies. The
       // retention period in its trash entry then starts again. Do not purge such an entry before that time, or there

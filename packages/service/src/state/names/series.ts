@@ -9,13 +9,28 @@
 
 import { hash } from 'node:crypto'
 import { type ByteReader, type ByteWriter, errorMessage, MalformedError, orUndefined } from '@quorate/base'
-import type { CidString, Pin } from '@quorate/client/api'
+import { type CidString, type Pin, versionLimits } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import { ownerIn } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
 import { cidToBytes, decodePin, encodePin } from '../pins/pin-codec.ts'
 import { decodeName, encodeName, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
+
+export interface Version {
+  readonly number: number
+  readonly cid: CidString
+  readonly atMs: number
+  readonly by: string
+}
+
+/** A version that has lost the claim of its series. `dropped-versions.ts` says what becomes of it. */
+export interface FormerVersion extends Version {
+  /** Until when the peers retain its content. 0 if a user has removed the version. */
+  readonly untilMs: number
+  /** True if the content had an ordinary pin before it was published. Such a pin does not bring the version back. */
+  readonly hadPin?: true | undefined
+}
 
 export interface Series {
   /**
@@ -30,7 +45,7 @@ export interface Series {
   /** The highest version number that has been assigned. */
   readonly lastNumber: number
   /** The versions, newest first. A follow has one version, or none after it has ended. */
-  readonly versions: readonly { number: number; cid: CidString; atMs: number; by: string }[]
+  readonly versions: readonly Version[]
   /** New content that is already pinned, and is waiting for its copies before it becomes a version. */
   readonly pending: readonly { cid: CidString; atMs: number }[]
   /**
@@ -39,6 +54,8 @@ export interface Series {
    */
   readonly retired: readonly CidString[]
   readonly follow?: FollowState | undefined
+  /** The former versions of a name. It is set from the first publication at `SAFE_DEFAULTS_LEVEL` on. */
+  readonly former?: readonly FormerVersion[] | undefined
 }
 
 export interface FollowState {
@@ -59,14 +76,16 @@ const RECORD_VERSION = 1
 function parse(json: unknown): Series {
   const count = z.number().int().nonnegative()
   const cid = z.string()
+  const version = { number: count, cid, atMs: count, by: z.string() }
   schema ??= z.object({
     id: z.string().min(1),
     revision: count,
     keep: count,
     lastNumber: count,
-    versions: z.array(z.object({ number: count, cid, atMs: count, by: z.string() })),
+    versions: z.array(z.object(version)),
     pending: z.array(z.object({ cid, atMs: count })),
     retired: z.array(cid),
+    former: z.array(z.object({ ...version, untilMs: count, hadPin: z.literal(true).optional() })).optional(),
     follow: z
       .object({
         path: z.string(),
@@ -95,7 +114,15 @@ export function encodeSeries(series: Series): Uint8Array {
     versions: series.versions.map(({ number, cid, atMs, by }) => ({ number, cid, atMs, by })),
     pending: series.pending.map(({ cid, atMs }) => ({ cid, atMs })),
     retired,
-    follow: follow && { path: follow.path, options: follow.options, sequences: follow.sequences, error: follow.error }
+    follow: follow && { path: follow.path, options: follow.options, sequences: follow.sequences, error: follow.error },
+    former: series.former?.map(({ number, cid, atMs, by, untilMs, hadPin }) => ({
+      number,
+      cid,
+      atMs,
+      by,
+      untilMs,
+      hadPin
+    }))
   }
   return Buffer.concat([Uint8Array.of(RECORD_VERSION), Buffer.from(JSON.stringify(json))])
 }
@@ -112,6 +139,7 @@ export function readSeries(json: unknown): Series {
   try {
     const series = parse(json instanceof Uint8Array ? JSON.parse(Buffer.from(json).toString()) : json)
     for (const cid of listedBy(series)) cidToBytes(cid)
+    for (const { cid } of series.former ?? []) cidToBytes(cid)
     return series
   } catch (error) {
     throw new MalformedError(`a series is invalid: ${errorMessage(error).slice(0, 200)}`)
@@ -125,7 +153,7 @@ export const cidsOf = ({ versions, pending }: Series): CidString[] => [...versio
 export const listedBy = (series: Series): CidString[] => [...cidsOf(series), ...series.retired]
 
 /** Whether a series lists no CIDs. An empty series is not stored. */
-export const isEmpty = (series: Series): boolean => listedBy(series).length === 0
+export const isEmpty = (series: Series): boolean => listedBy(series).length + (series.former?.length ?? 0) === 0
 
 /**
  * Returns the claimant of a series. It contains a hash of the ID, because the ID of a follow can be a long path, and
@@ -157,14 +185,24 @@ export function seriesWith(all: ReadonlyMap<string, Series>, cid: CidString): re
   return byCid.get(cid) ?? []
 }
 
+/** `by` is shortened, so that a series with the most versions and former versions fits into one log entry. */
+export const asFormer = (version: Version, untilMs: number): FormerVersion => ({
+  ...version,
+  by: version.by.slice(0, 64).toWellFormed(),
+  untilMs
+})
+
 /**
  * Returns the series without a CID that was unpinned. A follow ends when its current content is unpinned, and its
- * pending content is then retired.
+ * pending content is then retired. A name remembers the version, so that restoring the pin brings its number back.
  */
 export function withoutPin(series: Series, cid: CidString): Series {
   const versions = series.versions.filter((version) => version.cid !== cid)
   const pending = series.pending.filter((entry) => entry.cid !== cid)
-  if (series.follow === undefined || versions.length > 0) return { ...series, versions, pending }
+  const removed = series.versions.filter((version) => version.cid === cid).map((version) => asFormer(version, 0))
+  const former = series.former && [...removed, ...series.former].slice(0, versionLimits.dropped)
+  if (series.follow === undefined || versions.length > 0)
+    return { ...series, versions, pending, ...(former && { former }) }
   return { ...series, versions, pending: [], retired: [...series.retired, ...pending.map((entry) => entry.cid)] }
 }
 

@@ -162,8 +162,8 @@ it('refuses another format, and numbers of versions beyond the limits', async (t
   for (const series of [
     { keep: 0, versions: [] },
     { keep: versionLimits.keep + 1 },
-    { keep: 1, versions: [version(2, b), version(1, a)] }
+    { ...followOf(), versions: [version(2, b), version(1, a)] }
   ])
     await assert.rejects(restore(series), { code: 'bad-request' })
-  for (const keep of [1, versionLimits.keep]) assert.deepEqual(await restore({ keep }), [])
+  for (const keep of [1, versionLimits.keep, versionLimits.all]) assert.deepEqual(await restore({ keep }), [])
 })

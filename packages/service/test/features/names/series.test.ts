@@ -206,13 +206,13 @@ describe('a version and a pin of the operators', () => {
     assert.deepEqual(await ofShards(), [1, 1])
   })
 
-  it('leave a protected pin as it is when the version ends', async (t) => {
+  it('both stay if the pin is protected', async (t) => {
     const { pins, state, publish, claimants } = await openWithSeries(t)
     await pins.pin(a, { ...defaultPinOptions, mode: 'direct' })
     await publish(a)
     await pins.protect(a, true)
     await publish(b)
-    assert.deepEqual([(await state.get(a))?.mode, await claimants(a)], ['recursive', ['operators']])
+    assert.deepEqual([(await state.get(a))?.mode, await claimants(a)], ['recursive', ['operators', 'version blog']])
   })
 })
 

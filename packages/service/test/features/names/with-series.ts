@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import { defaultPinOptions } from '@quorate/client/api'
+import { type ContentState, defaultPinOptions } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { LocalFollows } from '../../../src/features/names/follow/local-follows.ts'
@@ -29,7 +29,12 @@ export async function openWithSeries(t: TestContext) {
     announcements: async () => new Map()
   })
   const writer = new SeriesWriter({ state, pins, consensus, shards })
-  const versions = new LocalVersions(writer, names)
+  const cluster = { hasLevel: true, content: 'present' as ContentState }
+  const versions = new LocalVersions(writer, names, {
+    keepsRemoved: () => false,
+    remembers: () => cluster.hasLevel,
+    content: { finder: () => async () => [{ content: cluster.content, peers: [] }] }
+  })
   const record = { root: a, sequence: 1n }
   const resolve = async () => ({
     root: record.root,
@@ -46,6 +51,7 @@ export async function openWithSeries(t: TestContext) {
   await names.create('blog')
   return {
     ...server,
+    cluster,
     names,
     versions,
     follows,

@@ -24,6 +24,7 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
   const sweeper = new Sweeper({
     state: {
       owners: { all: new Map([['ann', owner]]), having: () => [] },
+      series: () => new Map(),
       trashPages: () => [],
       appliedIndex: () => 7
     },
@@ -99,6 +100,7 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
   const sweeper = new Sweeper({
     state: {
       owners: { all: owners, having: () => world.contents.map((content) => [content]) },
+      series: () => new Map(),
       trashPages: () => world.trash.map((pin) => [{ pin }]),
       trees: () => world.trees,
       appliedIndex: () => 7

@@ -22,6 +22,7 @@ import type {
 import { checkLabel, clusterClock, ownerIn, signMessage } from '@quorate/rules'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import type { OpErrorCode } from '../../../state/log/ops.ts'
+import { listedBy } from '../../../state/names/series.ts'
 import type { NameOperation, StoredName } from '../../../state/names/stored-name.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { NameRouting } from '../resolve/ipns-records.ts'
@@ -107,7 +108,8 @@ export class LocalNames implements OwnNames {
     checkLabel(label)
     return await this.#update(which, options, async (name) => {
       // Refuse the transfer, because the claims of the versions would stay with the previous owner.
-      if (ownerIn(label) !== ownerIn(name.label) && this.#parts.state.series().has(ownedId(name)))
+      const series = this.#parts.state.series().get(ownedId(name))
+      if (ownerIn(label) !== ownerIn(name.label) && series !== undefined && listedBy(series).length > 0)
         throw new ApiError(
           'bad-request',
           `the name "${name.label}" cannot change its owner while it has versions. Pin what it needs for the new owner, and remove the versions with: quorate-ctl pin rm`

@@ -8,12 +8,14 @@ import {
   ApiError,
   BadRequestError,
   type CidString,
+  defaultPinOptions,
   type NameVersions,
   type Pin,
   type PinOptions,
   versionLimits
 } from '@quorate/client/api'
 import type {
+  ChangeOptions,
   OwnName,
   OwnNames,
   PublishOptions,
@@ -23,11 +25,13 @@ import type {
   VersionSwitch
 } from '@quorate/ports'
 import { clusterClock, ownerIn, withoutOwner } from '@quorate/rules'
-import { cidsOf, isNamed, pointsInto, type Series } from '../../../state/names/series.ts'
+import type { KeptContent } from '../../../pins/trash/kept-content.ts'
+import { standingsOf } from '../../../state/names/dropped-versions.ts'
+import { cidsOf, isNamed, pointsInto, type Series, type Version } from '../../../state/names/series.ts'
 import type { NameOperation } from '../../../state/names/stored-name.ts'
 import { ownClaim } from '../../../state/owners/owned-content.ts'
 import { ownerClaimant } from '../../../state/pins/claims.ts'
-import { MAX_BY_LENGTH } from '../../../state/pins/removed-pin.ts'
+import { userMetadata } from '../../../state/pins/marks.ts'
 import { refuseExcess, uploadedBytes } from '../../owners/index.ts'
 import { ownedId } from '../own/labels.ts'
 import {
@@ -38,6 +42,7 @@ import {
   replaced,
   type SeriesWriter
 } from './series-writer.ts'
+import { droppedBy, newestFirst, type Publication, withRestored, withVersion } from './version-list.ts'
 
 /**
  * Maximum number of pending versions of a name. Staging another one evicts the oldest, so that failed deployments
@@ -52,27 +57,36 @@ export interface SigningNames extends Pick<OwnNames, 'get'> {
   prepare(which: string, value: string, options: PublishOptions): Promise<NameOperation>
 }
 
+export interface LocalVersionsInit {
+  /** Whether `cluster.keep_removed` is set. */
+  readonly keepsRemoved: () => boolean
+  /** Whether the cluster has the feature level at which a series lists its former versions. */
+  readonly remembers: () => boolean
+  readonly content: Pick<KeptContent, 'finder'>
+}
+
 export class LocalVersions implements VersionStore {
   readonly #writer: SeriesWriter
   readonly #names: SigningNames
-  readonly #keepsRemoved: () => boolean
+  readonly #init: LocalVersionsInit
 
-  constructor(writer: SeriesWriter, names: SigningNames, keepsRemoved = () => false) {
-    this.#keepsRemoved = keepsRemoved
+  constructor(writer: SeriesWriter, names: SigningNames, init: LocalVersionsInit) {
+    this.#init = init
     this.#writer = writer
     this.#names = names
   }
 
   async list(which: string, call: AbortOptions = {}): Promise<NameVersions> {
-    return this.#describe(await this.#names.get(which, call))
+    return await this.#describe(await this.#names.get(which, call))
   }
 
   async stage(
     which: string,
     cid: CidString,
     options: PinOptions,
-    { bytes, keep, parts = [], ...call }: StageOptions = {}
+    { bytes, keep, parts = [], isRestore, ...call }: StageOptions = {}
   ): Promise<Pin> {
+    if (isRestore === true) return await this.#restore(which, cid, call)
     checkVersionOptions(options)
     let owner: string | undefined
     await this.#writer.change(async () => {
@@ -102,6 +116,35 @@ export class LocalVersions implements VersionStore {
     return await this.#writer.pinOf(cid, owner)
   }
 
+  /** Stages a former version with the options that it had, on the peers that still have its content. */
+  async #restore(which: string, cid: CidString, call: ChangeOptions): Promise<Pin> {
+    const name = await this.#names.get(which, call)
+    const series = this.#seriesOf(ownedId(name))
+    // Another rollback has restored it meanwhile.
+    if (series.versions.some((version) => version.cid === cid))
+      return await this.#writer.pinOf(cid, ownerIn(name.label))
+    const former = series.former?.filter((version) => version.cid === cid) ?? []
+    const [standing] = await standingsOf(this.#writer.state, series, former)
+    if (standing === undefined) throw new ApiError('pin-not-found', `${cid} is no longer a version of ${name.label}`)
+    const { pin, isClaimed, bytes, version } = standing
+    const cannot = `cannot restore version ${version.number} of ${name.label}`
+    if (pin.type === 'meta-pin' && !isClaimed)
+      throw new BadRequestError(`${cannot}, because it is sharded. Run this first: quorate-ctl pin restore ${cid}`)
+    const [found] = isClaimed ? [] : await this.#init.content.finder(call)([pin])
+    if (found?.content === 'collected')
+      throw new ApiError('content-not-found', `${cannot}, because no peer has all of ${cid} any more. Publish it again`)
+    const { replicationFactorMin, replicationFactorMax } = pin
+    const options = {
+      ...defaultPinOptions,
+      replicationFactorMin,
+      replicationFactorMax,
+      name: pin.name,
+      metadata: userMetadata(pin.metadata),
+      userAllocations: found?.peers ?? []
+    }
+    return await this.stage(which, cid, options, { ...call, bytes })
+  }
+
   async switchTo(which: string, to: VersionSwitch, call: SwitchOptions = {}): Promise<NameVersions> {
     const { cid } = to
     const name = await this.#names.get(which, call)
@@ -117,17 +160,18 @@ export class LocalVersions implements VersionStore {
       await this.#checkQuota(ownerIn(name.label), series, to)
       // A version is private if it comes from an older backup.
       const published = await this.#writer.publishing(series, cid)
+      const how = { by: call.by ?? '', remembers: this.#init.remembers() }
       return {
-        series: to.isRollback ? series : withVersion(series, to, call.by ?? ''),
+        series: to.isRollback ? withRestored(series, cid) : await withVersion(this.#writer.state, series, to, how),
         name: update.name,
         ...published
       }
     }, call)
-    return this.#describe(name)
+    return await this.#describe(name)
   }
 
   /** Returns by how much a switch lowers an owner's usage. */
-  async #freedBy(owner: string, series: Series, { cid, keep }: Omit<VersionSwitch, 'isRollback'>): Promise<number> {
+  async #freedBy(owner: string, series: Series, to: Publication): Promise<number> {
     const { state } = this.#writer
     // A version stays while another name points to it.
     const others = new Map(
@@ -136,11 +180,8 @@ export class LocalVersions implements VersionStore {
         .entries()
         .filter(([, name]) => ownedId(name) !== series.id)
     )
-    const leaving = series.versions
-      .filter((other) => other.cid !== cid)
-      .slice((keep || series.keep) - 1)
-      .filter((other) => !isNamed(others, other.cid, series))
-    const contents = this.#keepsRemoved()
+    const leaving = (await droppedBy(state, series, to)).filter((other) => !isNamed(others, other.cid, series))
+    const contents = this.#init.keepsRemoved()
       ? []
       : await Array.fromAsync(leaving, (one) => state.owners.content(owner, one.cid))
     return contents.reduce((sum, content) => sum + (content?.claims.length === 1 ? content.bytes : 0), 0)
@@ -150,7 +191,8 @@ export class LocalVersions implements VersionStore {
   async #checkQuota(owner: string | undefined, series: Series, to: VersionSwitch): Promise<void> {
     if (owner === undefined || series.versions.some(({ cid }) => cid === to.cid)) return
     const { owners } = this.#writer.state
-    const [content, freed] = [await owners.content(owner, to.cid), await this.#freedBy(owner, series, to)]
+    const content = await owners.content(owner, to.cid)
+    const freed = to.isRollback ? 0 : await this.#freedBy(owner, series, to)
     if (content !== undefined && content.bytes > freed && ownClaim(content, ownerClaimant(owner)) === undefined)
       refuseExcess(owners.all.get(owner), -freed)
   }
@@ -178,11 +220,14 @@ export class LocalVersions implements VersionStore {
     const names = this.#writer.state.names()
     if (series.follow === undefined) {
       // If the name is gone, only its pending content is retired. Its versions stay pinned, because no newer version
-      // replaces them.
+      // replaces them. Its dropped versions become ordinary entries of the trash.
       const name = names.get(withoutOwner(series.id))
-      if ((name === undefined || ownedId(name) !== series.id) && cidsOf(series).length > 0) {
+      if (
+        (name === undefined || ownedId(name) !== series.id) &&
+        cidsOf(series).length + (series.former?.length ?? 0) > 0
+      ) {
         const pending = series.pending.filter(({ cid }) => !series.versions.some((version) => version.cid === cid))
-        return replaced({ ...series, versions: [], pending }, { pending: [] })
+        return replaced({ ...series, versions: [], pending, former: undefined }, { pending: [] })
       }
       const pending = series.pending.filter(({ atMs }) => !clusterClock.hasPassed(atMs + PENDING_MS))
       if (pending.length < series.pending.length) return replaced(series, { pending })
@@ -198,18 +243,25 @@ export class LocalVersions implements VersionStore {
     return this.#writer.state.series().get(id) ?? emptySeries(id, versionLimits.defaultKeep)
   }
 
-  #describe({ id, label, name }: OwnName): NameVersions {
-    const { keep, versions, pending } = this.#seriesOf(ownedId({ id, label }))
+  async #describe({ id, label, name }: OwnName): Promise<NameVersions> {
+    const series = this.#seriesOf(ownedId({ id, label }))
+    const { keep, pending } = series
     const value = this.#writer.state.names().get(id)?.published?.value
+    const standings = await standingsOf(this.#writer.state, series)
+    const shown = ({ number, cid, atMs, by }: Version) => ({ number, cid, publishedAtMs: atMs, by })
+    const listed = (version: Version, isPinned: boolean) => ({
+      ...shown(version),
+      isCurrent: pointsInto(value, version.cid),
+      isPinned
+    })
+    const pinned = standings.flatMap(({ kind, version }) => (kind === 'pinned' ? listed(version, true) : []))
+    const dropped = standings.filter(({ kind }) => kind === 'dropped')
     return {
       name: label,
       key: name,
       keep,
-      versions: versions.map(({ atMs, ...version }) => ({
-        ...version,
-        publishedAtMs: atMs,
-        isCurrent: pointsInto(value, version.cid)
-      })),
+      versions: [...series.versions.map((version) => listed(version, false)), ...pinned.sort(newestFirst)],
+      dropped: dropped.map(({ version, untilMs }) => ({ ...shown(version), keptUntilMs: untilMs })).sort(newestFirst),
       pending: pending.map(({ cid, atMs }) => ({ cid, sinceMs: atMs }))
     }
   }
@@ -227,20 +279,4 @@ export function checkVersionOptions(options: PinOptions): void {
     throw new BadRequestError(
       'the pin of a version cannot expire or be direct, because the name needs all of its content'
     )
-}
-
-/**
- * Makes the CID the newest version, and retires the versions beyond `keep`. If the newest version already has this CID,
- * it keeps its number.
- */
-function withVersion(series: Series, { cid, keep: wanted }: VersionSwitch, by: string): Series {
-  const keep = wanted || series.keep
-  const [newest] = series.versions
-  const version =
-    newest?.cid === cid
-      ? newest
-      : { number: series.lastNumber + 1, cid, atMs: clusterClock.now(), by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
-  const versions = [version, ...series.versions.filter((other) => other.cid !== cid)].slice(0, keep)
-  const pending = series.pending.filter((other) => other.cid !== cid)
-  return { ...replaced(series, { versions, pending }), keep, lastNumber: Math.max(series.lastNumber, version.number) }
 }

@@ -3,6 +3,7 @@
 import { type AbortOptions, forwardTo } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
+import { SAFE_DEFAULTS_LEVEL } from '../../../state/feature-levels.ts'
 import { FollowUpdater } from '../follow/follow-updater.ts'
 import { LocalFollows } from '../follow/local-follows.ts'
 import { measuredFollows } from '../follow/measured-follows.ts'
@@ -20,7 +21,11 @@ export function createSeries(
   const copiesOf = (cid: CidString, call: AbortOptions, owner: string | undefined) =>
     (owner === undefined ? api : api.ofOwner(owner)).copiesOf(cid, call)
   const { measure, stop } = measuredFollows(api)
-  const versions = new LocalVersions(writer, ownNames, () => policy.keepRemovedMs > 0)
+  const versions = new LocalVersions(writer, ownNames, {
+    keepsRemoved: () => policy.keepRemovedMs > 0,
+    remembers: () => server.raft.status().level >= SAFE_DEFAULTS_LEVEL,
+    content: server.keptContent
+  })
   // A name that is restored at once must not find its old list. If this fails, the leader removes the list later.
   ownNames.onRemoved = (id, call) => versions.tidy(call, [id]).catch(() => undefined)
   const follows = new LocalFollows({

@@ -7,6 +7,7 @@ import {
   ApiError,
   BadRequestError,
   type CidString,
+  defaultPinOptions,
   type NameVersions,
   NotEnoughAllocationsError,
   type PinOptions
@@ -114,25 +115,33 @@ export function versionOperations(components: VersionOperationsComponents): Vers
     },
     async rollBack(which, to, call = {}) {
       refuseIfReadOnly()
-      const { name, key, versions } = await store.list(which, call)
+      const { name, key, versions, dropped } = await store.list(which, call)
       const view = viewFor(name)
       if (view !== undefined) return labelled(name, await view.rollBack(key, to, call))
       const version =
         to === 0
           ? versions[versions.findIndex(({ isCurrent }) => isCurrent) + 1]
-          : versions.find(({ number }) => number === to)
+          : [...versions, ...dropped].find(({ number }) => number === to)
       if (version === undefined) {
-        const kept = versions.map(({ number }) => number).join(', ') || 'none'
+        const kept =
+          numbersOf(versions) + (dropped.length > 0 ? `. Dropped, but restorable: ${numbersOf(dropped)}` : '')
         throw new ApiError(
           'pin-not-found',
           `${name} has no ${to === 0 ? 'earlier version' : `version ${to}`}. Its versions: ${kept}`
         )
+      }
+      if (!versions.some(({ cid, isPinned }) => cid === version.cid && isPinned !== true)) {
+        refuseDenied(components.denyList, version.cid)
+        await store.stage(key, version.cid, defaultPinOptions, { ...call, isRestore: true })
       }
       await awaitCopies(components, name, version.cid, call)
       return await store.switchTo(key, { cid: version.cid, keep: 0, isRollback: true }, call)
     }
   }
 }
+
+const numbersOf = (versions: readonly { readonly number: number }[]): string =>
+  versions.map(({ number }) => number).join(', ') || 'none'
 
 async function awaitCopies(
   { copiesOf }: VersionOperationsComponents,

@@ -67,7 +67,7 @@ export function versionRoutes(
     }
     const { key: name, versions: kept } = await checkBase()
     // The oldest version goes first. A server decides what is really replaced when it stages the new one.
-    const oldest = kept.at(-1)?.cid
+    const oldest = kept.findLast(({ isPinned }) => isPinned !== true)?.cid
     const replaced = sender?.owner && oldest ? await peer.ownerClaims.get(sender.owner, oldest, { signal }) : undefined
     const replacedBytes = replaced?.bytes ?? 0
     const openParts = () => peerFor(peer, sender).files.upload({ signal, isPart: true, name, replacedBytes })

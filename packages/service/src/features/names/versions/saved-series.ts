@@ -10,9 +10,10 @@ import type { AbortOptions } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin, readPinOptions, versionLimits } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import { ownerIn, withoutOwner } from '@quorate/rules'
-import { claimantOf, readSeries, type Series } from '../../../state/names/series.ts'
+import { plainClaimantOf, standingsOf } from '../../../state/names/dropped-versions.ts'
+import { claimantOf, readSeries, type Series, type Version } from '../../../state/names/series.ts'
 import { listedPin } from '../../../state/owners/owned-content.ts'
-import { type ClaimedPin, claimOf, OPERATORS, ownerClaimant, withoutOwners } from '../../../state/pins/claims.ts'
+import { type ClaimedPin, claimOf, withoutOwners } from '../../../state/pins/claims.ts'
 import { isManaged, MANAGED_BY } from '../../../state/pins/marks.ts'
 import { encodePin } from '../../../state/pins/pin-codec.ts'
 import type { ServerParts } from '../../feature.ts'
@@ -23,17 +24,9 @@ import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from './s
 
 const VERSION = 1
 
-type Version = Series['versions'][number]
-
 export interface SavedSeriesComponents extends Pick<Server, 'state' | 'consensus'>, Pick<ServerParts, 'privacySwitch'> {
   readonly writer: SeriesWriter
   readonly ownerLog: SavedOwnersComponents['ownerLog']
-}
-
-/** Returns the claimant for the ordinary pins of whoever the series belongs to: an owner or the operators. */
-function plainClaimantOf({ id }: Series): Claimant {
-  const owner = ownerIn(id)
-  return owner === undefined ? OPERATORS : ownerClaimant(owner)
 }
 
 /**
@@ -54,10 +47,14 @@ async function heldWith(
 
 /**
  * Yields one line of JSON for each series. Content that is still waiting for its copies is left out, and is restored as
- * an ordinary pin.
+ * an ordinary pin. Dropped versions are left out like the rest of the trash, unless they have been restored.
  */
 export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<string> {
-  for (const series of parts.state.series().values()) {
+  for (const stored of parts.state.series().values()) {
+    const restored = (await standingsOf(parts.state, stored)).flatMap(({ kind, version: { number, cid, atMs, by } }) =>
+      kind === 'pinned' ? { number, cid, atMs, by } : []
+    )
+    const series = { ...stored, versions: [...stored.versions, ...restored], former: undefined }
     if (series.versions.length === 0) continue
     const claims = await Promise.all(series.versions.map(({ cid }) => heldWith(parts, series, cid)))
     const pinned = claims.flatMap((claimed) => claimOf(claimed, plainClaimantOf(series))?.cid ?? [])
@@ -153,14 +150,24 @@ async function withVersion(
   const all = parts.state.series()
   const current = all.get(saved.id) ?? emptySeries(saved.id, saved.keep)
   const { cid } = version
-  if (current.versions.length >= current.keep || current.versions.some((other) => other.cid === cid)) return undefined
+  // Protected and restored versions stay in addition to the newest `keep`.
+  const room = current.keep + Math.max(0, saved.versions.length - saved.keep)
+  if (current.versions.length >= room || current.versions.some((other) => other.cid === cid)) return undefined
   if (saved.follow !== undefined && refusalOfFollow(all, saved.id) !== undefined) return undefined
   const pin = await claimFor(parts, saved, cid, label)
   if (pin === undefined) return undefined
   const highest = Math.max(current.lastNumber, saved.lastNumber)
-  const number = current.versions.some((other) => other.number === version.number) ? highest + 1 : version.number
+  const former = current.former?.filter((other) => other.cid !== cid)
+  const number = [...current.versions, ...(former ?? [])].some((other) => other.number === version.number)
+    ? highest + 1
+    : version.number
   const versions = [...current.versions, { ...version, number }].sort((a, b) => b.atMs - a.atMs || b.number - a.number)
-  const series = { ...replaced(current, { versions }), lastNumber: Math.max(highest, number), follow: saved.follow }
+  const series = {
+    ...replaced(current, { versions }),
+    lastNumber: Math.max(highest, number),
+    follow: saved.follow,
+    former
+  }
   const bytes = (await heldWith(parts, saved, cid))?.bytes
   // Leave an owner's claim without allocations, so that it takes over those of the existing pin.
   return { series, pin: bytes === undefined ? pin : { ...pin, allocations: [] }, bytes }
@@ -212,8 +219,12 @@ function read(json: string): { saved: Series; pinned: readonly unknown[]; withhe
     throw refuse((error as Error).message, error)
   }
   const { id, keep, versions, follow } = saved
-  if (keep < 1 || keep > (follow === undefined ? versionLimits.keep : 1) || versions.length > keep)
-    throw refuse(`it keeps ${keep} versions, and has ${versions.length}`)
+  const isValid =
+    follow === undefined
+      ? (keep <= versionLimits.keep || keep === versionLimits.all) &&
+        versions.length <= versionLimits.all + versionLimits.dropped
+      : keep === 1 && versions.length <= 1
+  if (keep < 1 || !isValid) throw refuse(`it keeps ${keep} versions, and has ${versions.length}`)
   if (follow !== undefined && (ownerIn(id) ?? '') + followIdOf(follow.path) !== id)
     throw refuse(`${follow.path} has another ID`)
   return { saved, pinned, withheld: { ...(withheld as object) } }
