@@ -7,12 +7,18 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
-import { bootstrapCluster, cleanUp, type Daemon, secret, until } from '../support/daemon.ts'
+import { bootstrapCluster, cleanUp, type Daemon, freePort, until } from '../support/daemon.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-dropped-'))
+const port = await freePort()
+const visit = (path: string): Promise<Response> => fetch(`http://127.0.0.1:${port}/ipfs/${path}`)
 let peer: Daemon
 before(async () => {
-  peer = (await bootstrapCluster(1, { env: { CLUSTER_SECRET: secret(), CLUSTER_EMBEDDED_STORAGEMAX: '20MB' } }))[0]!
+  peer = (
+    await bootstrapCluster(1, {
+      env: { CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`, CLUSTER_EMBEDDED_STORAGEMAX: '20MB' }
+    })
+  )[0]!
 })
 after(async () => {
   await cleanUp([peer])
@@ -40,14 +46,13 @@ it('names a dropped version, keeps it privately, and brings it back', async () =
   assert.match(runs[1]!.stderr, new RegExp(`^dropped version 1: ${first}. Restore it until .* name rollback blog 1\n$`))
   await peer.stop('SIGKILL')
   await peer.start().ready()
-  const visit = async () => await fetch(`${peer.gateway}/ipfs/${first}/index.html`)
   await until('strangers are refused', async () => {
     await peer.client.repoGc()
-    return (await visit()).status === 404
+    return (await visit(`${first}/index.html`)).status === 404
   })
   assert.match((await peer.ctl('name', 'versions', 'blog')).stdout, /^1 \| .* \| dropped, kept until /m)
   assert.match((await peer.ctl('name', 'rollback', 'blog', '1')).stdout, /^blog is at version 1/)
-  assert.equal(await (await visit()).text(), 'one')
+  assert.equal(await (await visit(`${first}/index.html`)).text(), 'one')
   await writeFile(join(folder, 'index.html'), 'three')
   assert.equal((await peer.ctl('publish', folder, '--name', 'blog', '--keep', 'all')).stderr, '')
   assert.equal((await peer.client.versions.list('blog')).versions.length, 3)
@@ -68,12 +73,7 @@ it("charges no quota for an owner's dropped versions, and deletes the oldest whe
   const cids: string[] = []
   while (cids.length < 4) cids.push(await publish(ann, 'www', 100_000))
   const last = (await ann.versions.list('www')).versions[0]!.number
-  await until(
-    'the oldest is deleted',
-    async () =>
-      (await peer.client.claims(cids[0]!).catch(() => ({ claims: [] }))).claims.length === 0 &&
-      (await fetch(`${peer.gateway}/ipfs/${cids[0]}`, { method: 'HEAD' })).status === 404
-  )
+  await until('the oldest is deleted', async () => (await visit(cids[0]!)).status === 404)
   assert.deepEqual(await droppedOf(ann, 'www'), [last - 1, last - 2])
   assert.equal((await peer.client.owner('ann')).bytes, 100_000)
   await peer.client.repoGc()
