@@ -163,6 +163,7 @@ describe('ipfs --api', { skip: withoutKubo }, () => {
     const waiting = ipfs(`pin add --progress --name late ${root}`)
     await ipfs('block put', 'arrives late')
     assert.equal(await waiting, `pinned ${root} recursively`)
+    await own('pin rm QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
     await own('dag put', document)
     await own(`pin add --name late ${root}`)
     for (const line of ['pin ls', 'pin ls --type=all --stream --names', 'pin ls --type=indirect']) {

@@ -12,7 +12,7 @@ import type { ClusterPeer } from '@quorate/ports'
 import { refuseProtected, updatingPin } from '@quorate/rules'
 import { type CommandParts, type Commands, command, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { FAST_PROVIDE, flag, text } from './options.ts'
-import { awaitCopies, awaitRoot, withProgress } from './pin-waiting.ts'
+import { awaitCopies, awaitRoot, isDirect, withProgress } from './pin-waiting.ts'
 import { absentBlock, blocksOf, ipfsPath, resolve } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
 
@@ -53,9 +53,11 @@ export function pinCommands(parts: CommandParts): Commands {
         // An existing pin keeps its other options, except for an expiry: to Kubo's clients, every pin is permanent.
         const stated = ['mode', 'expireAtMs', ...(options.name === '' ? [] : (['name'] as const))] as const
         async function pinAll() {
+          const wereDirect = new Set<CidString>()
           const [pins, warnings]: [string[], string[]] = [[], []]
           for (const cid of cids) {
             await awaitRoot(parts, cid, call)
+            if (mode === 'recursive' && (await isDirect(peer, cid, call))) wereDirect.add(cid)
             const pin = await peer.pins.pinPath(
               `/ipfs/${cid}`,
               { ...defaultPinOptions, name: options.name, mode },
@@ -63,7 +65,7 @@ export function pinCommands(parts: CommandParts): Commands {
             )
             pins.push(pin.cid)
           }
-          for (const cid of pins) await awaitCopies(parts, cid, call)
+          for (const cid of pins) await awaitCopies(parts, cid, call, wereDirect.has(cid))
           return { Pins: pins.map(call.cidText), ...(warnings.length > 0 && { Warning: warnings.join('. ') }) }
         }
         return options.progress ? withProgress(peer, mode === 'direct' ? [] : cids, pinAll, call) : await pinAll()
@@ -101,6 +103,8 @@ export function pinCommands(parts: CommandParts): Commands {
         const { signal } = call
         const [old, cid] = (await cidsAt(connector, call)) as [CidString, CidString]
         const by = nameOfSender(call.request)
+        call.guard?.check(parseCid(cid))
+        const wasDirect = await isDirect(peer, cid, call)
         const warning = await updatingPin(peer, old, { signal, by }, async (pin) => {
           if (pin?.mode !== 'recursive')
             throw new IpfsRequestError("'from' cid was not recursively pinned already", 'not-found')
@@ -113,7 +117,7 @@ export function pinCommands(parts: CommandParts): Commands {
           const options = { ...defaultPinOptions, pinUpdate: old }
           return (await withWarning((warn) => peer.pins.pin(cid, options, { signal, replaces, by, warn }))).warning
         })
-        await awaitCopies(parts, cid, call)
+        await awaitCopies(parts, cid, call, wasDirect)
         return { Pins: [old, cid].map(call.cidText), ...(warning !== undefined && { Warning: warning }) }
       }
     })

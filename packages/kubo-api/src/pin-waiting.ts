@@ -3,8 +3,8 @@
  * stored. An owner's pins wait in `limited-parts.ts` instead. Used by `pin-commands.ts`.
  */
 
-import { Backoff, Deadline, pause, pauseOrThrow } from '@quorate/base'
-import type { CidString } from '@quorate/client/api'
+import { Backoff, Deadline, fallbackOn, pause, pauseOrThrow } from '@quorate/base'
+import { type CidString, PinNotFoundError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { builtInBytes, parseCid } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
@@ -55,21 +55,42 @@ export async function awaitRoot(
 /**
  * Waits until a pin has its minimum number of copies.
  *
+ * @param wasDirect - whether a direct pin has become recursive. A holder that lags still reports the direct pin
  * @throws {IpfsRequestError} if too many holders have failed
  */
-export async function awaitCopies({ peer, owned }: CommandParts, cid: CidString, { signal }: ProxyCall): Promise<void> {
+export async function awaitCopies(
+  { peer, owned }: CommandParts,
+  cid: CidString,
+  call: ProxyCall,
+  wasDirect: boolean
+): Promise<void> {
   if (owned !== undefined) return
+  const { signal } = call
   const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
   for (let isFirst = true, hopefulAtMs = performance.now(); ; isFirst = false) {
     const verdict = await peer.copiesOf(cid, { signal })
-    if (verdict.type === 'reached') return
-    if (verdict.type === 'waiting') hopefulAtMs = performance.now()
+    if (verdict.type === 'reached' && (!wasDirect || (await isComplete(peer, cid, call)))) return
+    if (verdict.type !== 'failed') hopefulAtMs = performance.now()
     // An error of an earlier request must not fail this one.
     else if (isFirst) await peer.pins.recover(cid, { local: false }, { signal })
     else if (performance.now() > hopefulAtMs + FAILURE_MS)
       throw new IpfsRequestError(`pin: ${verdict.reason}. See quorate-ctl status ${cid}`)
     await pauseOrThrow(backoff.next(), signal)
   }
+}
+
+async function isComplete(peer: ClusterPeer, cid: CidString, call: ProxyCall): Promise<boolean> {
+  for await (const { isAbsent } of walkMembers(peer, [parseCid(cid)], call, { readsAll: true })) {
+    if (isAbsent) return false
+    call.allowance?.advance?.()
+  }
+  return true
+}
+
+/** Whether a CID has a direct pin. */
+export async function isDirect(peer: ClusterPeer, cid: CidString, { signal }: ProxyCall): Promise<boolean> {
+  const found = await peer.pins.allocation(cid, 'local', { signal }).catch(fallbackOn(PinNotFoundError))
+  return found?.pin.mode === 'direct'
 }
 
 /** Yields how many blocks of the DAGs the members know of, until `pinning` ends, and then its result. */

@@ -139,6 +139,17 @@ describe("the proxy's commands for pins", () => {
     assert.equal(Object.keys(await listed('offline=true')).length, 2)
   })
 
+  it('does not take the copies of a direct pin for those of a recursive pin', async (t) => {
+    const late = await put(RAW, Buffer.from('late'))
+    const above = await folder({ late })
+    blocks.delete(String(late))
+    await text(`pin/add?arg=${above}&recursive=false`)
+    const copiesOf = t.mock.method(peer, 'copiesOf')
+    copiesOf.mock.mockImplementationOnce(async () => put(RAW, Buffer.from('late')).then(() => ({ type: 'reached' })), 2)
+    await text(`pin/add?arg=${above}`)
+    assert.equal(copiesOf.mock.callCount(), 3)
+  })
+
   it('verifies pins by their blocks', async () => {
     await text(`pin/add?arg=${root}&arg=${broken}`)
     const [whole, other] = await lines('pin/verify?verbose=true')

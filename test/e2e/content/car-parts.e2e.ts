@@ -125,4 +125,13 @@ it('takes the parts of a DAG at different peers, and is pinning beyond pin_timeo
   assert.equal((await add(b, root, last)).shortfall, undefined)
   assert.deepEqual(await namesOfPins(b), [root.cid])
   assert.deepEqual((await b.client.allocation(root.cid)).pin.metadata, {})
+
+  // A file lacks nothing if another peer has the rest.
+  const stored = randomBlock()
+  const above = node([stored])
+  const carOf = (only: IpfsBlock) => [{ path: 'part.car', content: archive([only.cid], [only]) }]
+  await collect(
+    a.client.add(carOf(stored), { format: 'car', local: true, replicationFactorMin: 1, replicationFactorMax: 1 })
+  )
+  assert.equal((await collect(b.client.add(carOf(above), { format: 'car' }))).at(-1)!.shortfall, undefined)
 })

@@ -170,7 +170,7 @@ export class CarParts {
    * Checks whether all blocks below the roots are available.
    *
    * @param kept - the blocks that other CAR files of the same DAG have brought, from `keptBlocks`. They are treated as
-   *   available even if this peer does not store them
+   *   available even if this peer does not store them, and so are the blocks of other members
    * @returns a message that says why the upload is incomplete, or undefined if it is complete
    */
   async findGap(
@@ -192,9 +192,13 @@ export class CarParts {
     kept?: MultihashSet
   ): Promise<CID | undefined> {
     const { connector } = this.#parts
+    const isNear = async (cid: CID, signal: AbortSignal): Promise<boolean> =>
+      kept !== undefined &&
+      !blocks.has(cid) &&
+      (kept.has(cid) || ((await connector.embedded?.findNear([cid.toString()], { signal }))?.length ?? 0) > 0)
     const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> =>
       inlineBytes(cid) ??
-      (await (kept?.has(cid)
+      (await ((await isNear(cid, signal))
         ? this.#fetch(cid, { signal })
         : connector.getBlock(cid.toString(), { signal, isLocal: true })))
     let missing: CID | undefined
@@ -202,7 +206,10 @@ export class CarParts {
       if (missing !== undefined) return undefined
       if (
         isLeafCodec(cid) &&
-        (blocks.has(cid) || kept?.has(cid) || (await connector.embedded?.hasStored?.(cid, { signal })))
+        (blocks.has(cid) ||
+          kept?.has(cid) ||
+          (await connector.embedded?.hasStored?.(cid, { signal })) ||
+          (await isNear(cid, signal)))
       )
         return undefined
       return await read(cid, signal).catch((error: unknown) => {
