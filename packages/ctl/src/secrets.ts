@@ -1,14 +1,9 @@
-/** Recognizes files that usually contain secrets by their names, and refuses to make them public. */
+/** Refuses to publish files whose names suggest that they contain secrets. */
 
 import { ApiError, type DifferenceCalls } from '@quorate/client'
 import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
 import { listPaths } from './skipped-files.ts'
-
-const SECRET =
-  /^\.(?:git|ssh|aws|gnupg|netrc|npmrc|pgpass|htpasswd|git-credentials|env\.(?!example$|sample$|template$).+)$|^id_(?:rsa|dsa|ecdsa|ed25519)[^.]*$|\.(?:env|pem|key|p12|pfx|ppk)$/i
-
-export const isSecret = (name: string): boolean => SECRET.test(name)
 
 export const secretFlags = {
   'allow-secrets': { type: 'boolean', describe: 'Also publish files with names such as .env, .git, id_rsa or *.pem' }

@@ -19,6 +19,7 @@ import {
 import { basename, join, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
+import { isSecret } from '@quorate/base/secret-names'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
 import {
@@ -31,7 +32,6 @@ import {
   rereading
 } from './local-file.ts'
 import { isLastPiece, PieceReader } from './piece-reader.ts'
-import { isSecret } from './secrets.ts'
 
 export interface WalkOptions {
   readonly recursive: boolean

@@ -2,6 +2,7 @@
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
+import { isSecret } from '@quorate/base/secret-names'
 import { type AddSource, describeShortfall, missedMinimum, routes } from '@quorate/client'
 import { client, uploadClient } from './api.ts'
 import { copyPublicLink } from './content-actions.tsx'
@@ -84,8 +85,13 @@ export function enqueue(name: string, all: readonly AddSource[], destination: De
     showNotice(`${shortName(name) || 'It'} is not added. ${describeUnread(unread)}`, true)
     return
   }
-  const sources =
-    folder !== undefined && site === undefined && tree.isPrivate ? all : all.filter((source) => !isHidden(source))
+  const isPrivate = folder !== undefined && site === undefined && tree.isPrivate
+  const sources = isPrivate ? all : all.filter((source) => !isHidden(source))
+  const secret = isPrivate ? undefined : sources.find(({ path }) => path.split('/').some(isSecret))
+  if (secret !== undefined) {
+    showNotice(`Nothing is added, because ${shortName(secret.path)} may be a secret, and would be public.`, true)
+    return
+  }
   const filesOf = (some: readonly AddSource[]) =>
     some.map(({ content }) => content).filter((file) => file instanceof Blob)
   const files = filesOf(sources)

@@ -80,6 +80,7 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     const contents = {
       'one/index.html': 'one',
       'one/.env': 'secret',
+      'keys/id_rsa': 'secret',
       'two/index.html': 'two',
       'empty/.keep': ''
     }
@@ -192,6 +193,8 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     await guest.getByText('drop one folder').waitFor()
     await dropOnName(guest, 'empty')
     await guest.getByText('it has only hidden files').waitFor()
+    await dropOnName(guest, 'keys')
+    await guest.getByText('id_rsa may be a secret').waitFor()
     await dropOnName(guest, 'one')
     await guest.getByText('Published as version 1 of www').waitFor()
     const chooser = guest.waitForEvent('filechooser')

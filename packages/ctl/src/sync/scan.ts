@@ -8,10 +8,10 @@ import { basename, dirname, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { errorCode, orUndefined } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
+import { isSecret } from '@quorate/base/secret-names'
 import { mountPoints } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
 import { FileChangedError, onDisk, orReadError } from '../local-file.ts'
-import { isSecret } from '../secrets.ts'
 import { listFolder, type WalkOptions } from '../sources.ts'
 
 /** The numbers in the *stamp* of an entry, by their position. An entry is unchanged only if all of them are. */
