@@ -22,3 +22,13 @@ for (const [line, what, route, answer, code] of [
     const result = await run(peer, line.split(' '))
     assert.equal(result.code, code, `${peer.requests} ${result.out} ${result.err}`)
   })
+
+it('add --private exits with 4 if another claim keeps the pin public', async () => {
+  await using peer = await FakePeer.start({
+    'POST /add': one({ name: 'a', cid, size: 1 }),
+    [`GET /allocations/${cid}`]: [json(pinText()), json(pinText({ private: true }))]
+  })
+  const add = () => run(peer, ['add', '-q', '--private', import.meta.filename])
+  assert.partialDeepStrictEqual(await add(), { code: 4, out: `${cid}\n` })
+  assert.equal((await add()).code, 0)
+})

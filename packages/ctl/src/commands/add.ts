@@ -22,7 +22,7 @@ import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
-import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
+import { pinFlags, readPinFlags, readWaitTimeout, requirePrivate, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { openBar, type ProgressBar } from '../progress.ts'
 import { repeatUpload } from '../repeat-upload.ts'
 import { refusePinnedSecrets, refuseSecretsInPublicTree, secretFlags } from '../secrets.ts'
@@ -305,6 +305,8 @@ export const command: Command = {
     }
     if (awaited !== undefined)
       await waitForCopies(context, awaited.cid, 'pinned', awaited.replicationFactorMin, timeoutMs)
+    if (options.private === true && unpinned === undefined && root?.cid !== undefined)
+      requirePrivate(pin ?? (await context.client.allocation(root.cid, { signal: context.signal })).pin)
   }
 }
 
