@@ -174,7 +174,7 @@ describe('the removal of a peer', () => {
     for (const file of [...kept, everywhere, moved]) await assertReadable(a, file)
   })
 
-  it('warns of that content if the peer is down', async () => {
+  it('needs --allow-loss for that content if the peer is down', async () => {
     const env = { CLUSTER_SECRET: secretOfCluster, CLUSTER_ROLE: 'client' }
     const client = await Daemon.init({ name: 'client', env })
     daemons = [...daemons, client]
