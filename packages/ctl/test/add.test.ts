@@ -66,7 +66,28 @@ describe('add', () => {
     await using peer = await FakePeer.start({ 'POST /add': answer })
     assertRun(await run(peer, ['add', '--name', 'n', '--rmin', '1', join(folder, 'f')]), { out: `added ${cid} f\n` })
     assert.deepEqual(parts, ['f octet-stream file'])
-    assert.deepEqual(peer.requests, ['POST /add?replication-min=1&name=n&stream-channels=true&raw-leaves=false'])
+    assert.deepEqual(peer.requests, [
+      'POST /add?replication-min=1&name=n&allow-fewer-copies=true&stream-channels=true&raw-leaves=false'
+    ])
+  })
+
+  it('prints the CID and exits with 4 if the minimum is missed, unless that is allowed', async () => {
+    const short = (minimum?: number) =>
+      receive(
+        stream([
+          JSON.stringify({ name: 'f', cid, shortfall: { copies: 1, wanted: 3, causes: ['b is stopped'], minimum } })
+        ])
+      ).answer
+    await using peer = await FakePeer.start({ 'POST /add': [short(2), short(2), short()] })
+    for (const [flags, code] of [
+      [[], 4],
+      [['--allow-fewer-copies'], 0],
+      [[], 0]
+    ] as const) {
+      const result = await run(peer, ['add', '-Q', ...flags, join(folder, 'f')])
+      assert.deepEqual([result.code, result.out], [code, `${cid}\n`])
+      assert.match(result.err, /1 of 3 copies is confirmed: b is stopped/)
+    }
   })
 
   it('asks for a default name, unless a name is given or the content comes from a pipe', async () => {
@@ -118,6 +139,7 @@ describe('add', () => {
       out: `added ${cid} f\nadded ${otherCid} \n`
     })
     assert.deepEqual(Object.fromEntries(new URL(peer.requests[0]?.split(' ')[1] ?? '', 'http://x').searchParams), {
+      'allow-fewer-copies': 'true',
       'auto-name': 'true',
       layout: 'trickle',
       chunker: 'size-1048576',

@@ -44,7 +44,8 @@ describe('pin add', () => {
       mode: 'direct',
       'user-allocations': `${peerA},${peerB}`,
       'meta-a': 'b',
-      'meta-c': 'd=e'
+      'meta-c': 'd=e',
+      merge: 'true'
     })
     assert.equal(peer.requests.length, 3)
   })
@@ -54,7 +55,9 @@ describe('pin add', () => {
     const { code, out } = await run(peer, ['pin', 'add', '/ipns/example.org/a b/', '-r', '-1', '--ns'])
     assert.equal(code, 0)
     assert.match(out, pinLine)
-    assert.deepEqual(peer.requests, ['POST /pins/ipns/example.org/a%20b?replication-min=-1&replication-max=-1'])
+    assert.deepEqual(peer.requests, [
+      'POST /pins/ipns/example.org/a%20b?replication-min=-1&replication-max=-1&merge=true'
+    ])
   })
 
   it('waits for as many copies as the pin must have, whatever else fails', async () => {
