@@ -11,7 +11,7 @@ import type * as api from './api/index.ts'
 import { DecodeError } from './api/json.ts'
 import { ndjsonType } from './api/ndjson.ts'
 import { parseOwnerName } from './api/owner-codec.ts'
-import { defaultPinOptions } from './api/pin-options.ts'
+import { pinQueryOf } from './api/pin-query.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/route.ts'
 import { routes } from './api/routes.ts'
@@ -439,10 +439,9 @@ export class QuorateClient {
     { merge = false, ...options }: AbortOptions & api.PinManyQuery = {}
   ): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
-    const stated = merge ? (Object.keys(pin) as api.PinQuery['stated']) : undefined
     // A plain CID is also sent to the route for paths, because IPFS Cluster ignores `mode` on the route for CIDs.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
-    return await this.#send.object(route, { path }, { ...defaultPinOptions, ...pin, stated }, options)
+    return await this.#send.object(route, { path }, pinQueryOf(pin, merge), options)
   }
 
   /**

@@ -6,6 +6,7 @@ import { BadRequestError } from './api/errors.ts'
 import { formatContentPath, parseCid, parseContentPath } from './api/identifiers.ts'
 import type { Pin, PinOptions } from './api/pin-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
+import { pinQueryOf } from './api/pin-query.ts'
 import { routes } from './api/routes.ts'
 import { type Follow, type NameVersions, versionLimits } from './api/version-codec.ts'
 import type { AddSource } from './multipart.ts'
@@ -82,9 +83,14 @@ export class FollowCalls {
 
   /**
    * Starts following an `/ipns/…` path: pins the content that it points to, and updates the pin whenever that changes.
+   * With `merge`, a follow that exists keeps the options that `pin` does not have as keys.
    */
-  async add(path: string, pin: Partial<PinOptions> = {}, options: AbortOptions = {}): Promise<Pin> {
-    return await this.#send.object(routes.follow, namedIn(path), { ...defaultPinOptions, ...pin }, options)
+  async add(
+    path: string,
+    pin: Partial<PinOptions> = {},
+    { merge = false, ...options }: AbortOptions & { readonly merge?: boolean } = {}
+  ): Promise<Pin> {
+    return await this.#send.object(routes.follow, namedIn(path), pinQueryOf(pin, merge), options)
   }
 
   /** Stops following a path. The current content stays pinned. */

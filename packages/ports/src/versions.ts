@@ -13,6 +13,7 @@ import type {
   NameVersions,
   Pin,
   PinOptions,
+  PinRequest,
   PublishVersionQuery
 } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
@@ -20,6 +21,9 @@ import type { AddCall } from './content.ts'
 
 /** `by` names who requests the change. It is recorded in the list of versions and in the trash. */
 export type ChangeOptions = AbortOptions & { readonly by?: string | undefined }
+
+/** With `stated`, a follow that exists keeps its other options. */
+export type FollowOptions = ChangeOptions & Pick<PinRequest, 'stated'>
 
 export interface StageOptions extends ChangeOptions {
   /** The measured size of the content. It is required if the name belongs to an owner. */
@@ -72,7 +76,7 @@ export interface Follows {
    *
    * @returns the pin of the path's current content
    */
-  add(path: string, pin: PinOptions, options?: ChangeOptions): Promise<Pin>
+  add(path: string, pin: PinOptions, options?: FollowOptions): Promise<Pin>
   /** Stops following a path. Its current content stays pinned. */
   end(path: string, options?: ChangeOptions): Promise<void>
 }

@@ -2,11 +2,18 @@
 
 import type { PinOptions } from './pin-codec.ts'
 import type { PinOptionName, PinRequest } from './pin-many-codec.ts'
-import { readPinOptions, writePinOptions } from './pin-options.ts'
+import { defaultPinOptions, readPinOptions, writePinOptions } from './pin-options.ts'
 import { booleanParameter, type QueryCodec } from './query.ts'
 
 /** The options of a request to pin one CID. With `stated`, an existing pin keeps its other options. */
 export interface PinQuery extends PinOptions, Pick<PinRequest, 'stated'> {}
+
+/** Returns the query for some options. With `merge`, an existing pin keeps the options that have no key in `given`. */
+export const pinQueryOf = (given: Partial<PinOptions>, merge: boolean): PinQuery => ({
+  ...defaultPinOptions,
+  ...given,
+  stated: merge ? (Object.keys(given) as PinOptionName[]) : undefined
+})
 
 /** The parameters that set each option. The first one is sent without a value to reset the option. */
 const parametersOf = {

@@ -32,10 +32,11 @@ export const command: Command = {
     const factors = { replicationFactorMin: both, replicationFactorMax: both }
     const { client, signal } = context
     const request = { ...(args.has('replication') && factors), ...options, ...(both !== 0 && factors), ...mode }
+    const call = { signal, merge: !args.flag('replace') }
     if (args.flag('follow')) checkFollowed(content)
     const pin = args.flag('follow')
-      ? await client.follows.add(content, request, { signal })
-      : await client.pin(content, request, { signal, merge: !args.flag('replace') })
+      ? await client.follows.add(content, request, call)
+      : await client.pin(content, request, call)
     await finishChange(args, context, pin, 'pinned')
   }
 }

@@ -5,7 +5,7 @@
 
 import { addOptionsQuery } from '../add-options.ts'
 import { pinCodec } from '../pin-codec.ts'
-import { pinOptionsQuery } from '../pin-options.ts'
+import { pinQuery } from '../pin-query.ts'
 import type { ParamsCodec } from '../route.ts'
 import { followCodec, nameVersionsCodec, publishVersionQuery, rollBackQuery } from '../version-codec.ts'
 import { addedEntries, nothing, objectOf, route, streamOf } from './declare.ts'
@@ -83,8 +83,8 @@ export const versionRoutes = {
     role: 'pin',
     ownerRole: 'pin',
     params: pathParams('ipns'),
-    query: pinOptionsQuery,
-    parameters: pinParameters.filter((name) => !/^(?:protected|private|pin-update)/.test(name)),
+    query: pinQuery,
+    parameters: [...pinParameters.filter((name) => !/^(?:protected|private|pin-update)/.test(name)), 'merge'],
     answer: objectOf(pinCodec),
     meaning:
       'Follows an `/ipns/` path: pins the content that the path points to, and moves the pin whenever the path points to new content.'

@@ -9,7 +9,7 @@ import { by, index, json, pin } from '../../cluster/rpc/codings.ts'
 import { bytes, id, publication, sequence, settings } from '../../cluster/rpc/followed-names.ts'
 import { stream } from '../../cluster/rpc/method.ts'
 import { list, value } from '../../cluster/rpc/relayed.ts'
-import { cid, count, nothing, pinOptions } from '../../cluster/rpc/schemas.ts'
+import { cid, count, nothing, pinOptions, statedOptions } from '../../cluster/rpc/schemas.ts'
 
 const ownName = z.object({
   label: z.string(),
@@ -74,7 +74,13 @@ export const versionCalls = {
 /** `Follows` */
 export const followCalls = {
   list: list('Series.follows', 'list the follows', [], {}, json(followCodec)),
-  add: value('Series.follow', 'follow a name', [{ path }, { options }], { by }, { pin, index }),
+  add: value(
+    'Series.follow',
+    'follow a name',
+    [{ path }, { options }],
+    { by, stated: statedOptions.optional() },
+    { pin, index }
+  ),
   end: value('Series.unfollow', 'end a follow', [{ path }], { by }, { index })
 }
 

@@ -152,7 +152,7 @@ export const hasSameFactors = (a: ReplicationDefaults, b: ReplicationDefaults): 
  * Returns the options of `existing`, overridden by the options that the request sets explicitly (`stated`). The
  * metadata of both is merged.
  */
-export function mergeOptions(existing: Pin, options: PinOptions, stated: readonly PinOptionName[]): PinOptions {
+export function mergeOptions(existing: PinOptions, options: PinOptions, stated: readonly PinOptionName[]): PinOptions {
   const merged: PinOptions = {
     ...existing,
     ...Object.fromEntries(stated.map((name) => [name, options[name]])),
@@ -160,7 +160,8 @@ export function mergeOptions(existing: Pin, options: PinOptions, stated: readonl
     metadata: { ...existing.metadata, ...options.metadata }
   }
   const { replicationFactorMin: min, replicationFactorMax: max } = merged
-  if (min === -1 ? max === -1 : min > 0 && min <= max) return merged
+  const statesFactor = stated.some((name) => name.startsWith('replicationFactor'))
+  if (!statesFactor || (min === -1 ? max === -1 : min > 0 && min <= max)) return merged
   // The request sets only one replication factor, and the result is invalid: for example, the new minimum exceeds the
   // existing pin's maximum. Take both factors from the request. The omitted factor is 0 there, which selects this
   // peer's default.

@@ -43,6 +43,15 @@ describe('the versions of a name', () => {
       assert.deepEqual([other.digest(), other.series()], [state.digest(), state.series()])
   })
 
+  it('keep their options when the same content is published again', async (t) => {
+    const { state, versions, publish } = await openWithSeries(t)
+    const options = { name: 'mine', metadata: { team: 'web' }, replicationFactorMin: 2, replicationFactorMax: 2 }
+    await versions.stage('blog', a, { ...defaultPinOptions, ...options })
+    await publish(a)
+    const pin = await state.get(a)
+    assert.deepEqual([pin?.name, pin?.metadata.team, pin?.allocations.length], ['mine', 'web', 2])
+  })
+
   it('leave a pin that a user has made, pinned again, imported or protected', async (t) => {
     const { pins, state, publish, pinned } = await openWithSeries(t)
     await pins.pin(a, { ...defaultPinOptions, name: 'mine' })
@@ -138,6 +147,15 @@ describe('a follow', () => {
     assert.deepEqual(await pinned(), [a, c])
     await follows.promote(PATH, c, {})
     assert.deepEqual(await pinned(), [c])
+  })
+
+  it('keeps the options that a second request does not state', async (t) => {
+    const { state, follows, moveTo } = await openWithSeries(t)
+    await follows.add(PATH, { ...defaultPinOptions, name: 'docs', metadata: { team: 'web' } })
+    await follows.add(PATH, { ...defaultPinOptions, name: 'new' }, { stated: ['name'] })
+    await moveTo(b, 5n)
+    const pin = await state.get(b)
+    assert.deepEqual([pin?.name, pin?.metadata.team], ['new', 'web'])
   })
 
   it('ends with its pin, and gives up the successor', async (t) => {

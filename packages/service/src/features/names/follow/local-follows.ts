@@ -18,8 +18,9 @@ import {
   writePinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { ChangeOptions, Follows, Names } from '@quorate/ports'
+import type { ChangeOptions, FollowOptions, Follows, Names } from '@quorate/ports'
 import { clusterClock, ownerIn } from '@quorate/rules'
+import { mergeOptions } from '../../../pins/requests/pin-request.ts'
 import type { FollowState, Series } from '../../../state/names/series.ts'
 import { lackOfRoom } from '../../../state/names/stored-name.ts'
 import {
@@ -126,7 +127,7 @@ export class LocalFollows implements Follows {
       .sort((a, b) => (a.path < b.path ? -1 : 1))
   }
 
-  async add(which: string, pinOptions: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
+  async add(which: string, pinOptions: PinOptions, { stated, ...call }: FollowOptions = {}): Promise<Pin> {
     const { writer } = this.#parts
     const [id, owner, path] = [followIdOf(which), ownerIn(which), pathIn(which)]
     checkSeriesOptions(pinOptions)
@@ -134,11 +135,11 @@ export class LocalFollows implements Follows {
       throw new BadRequestError(
         'a follow cannot be made public, because the name could point to private content. What it fetches from elsewhere is public anyway'
       )
-    const options = writePinOptions({ ...pinOptions, name: pinOptions.name || path }).toString()
-    if (options.length > MAX_OPTIONS_CHARACTERS)
-      throw new BadRequestError(
-        `the options of a follow have ${options.length} characters, at most ${MAX_OPTIONS_CHARACTERS} are allowed`
-      )
+    const wanted = (): PinOptions => {
+      const known = this.get(id)?.follow
+      return stated && known ? mergeOptions(optionsOf(known), pinOptions, stated) : pinOptions
+    }
+    encodeOptions(pinOptions, path)
     const checkRoom = (): void => {
       const refusal = refusalOfFollow(writer.state.series(), id)
       if (refusal !== undefined) throw new BadRequestError(`cannot follow ${path}: ${refusal}`)
@@ -151,7 +152,7 @@ export class LocalFollows implements Follows {
       const known = this.get(id)
       const before = writer.state.series().get(id) ?? emptySeries(id, 1)
       checkRoom()
-      const follow = { sequences: [], error: '', ...known?.follow, path, options }
+      const follow = { sequences: [], error: '', ...known?.follow, path, options: encodeOptions(wanted(), path) }
       const pin = await writer.followedPin(target.cid, optionsOf(follow), owner, call)
       cid = known?.versions[0]?.cid ?? target.cid
       if (known !== undefined) {
@@ -167,7 +168,7 @@ export class LocalFollows implements Follows {
     else {
       const claim = (bytes: number, sharedBytes: number) =>
         this.#beginning.run(() => writer.change(() => begin(bytes, { replaces, sharedBytes }), call))
-      await this.#parts.measure(owner, target.cid, pinOptions, claim, { ...call, replaces })
+      await this.#parts.measure(owner, target.cid, wanted(), claim, { ...call, replaces })
     }
     return await writer.pinOf(cid, owner)
   }
@@ -286,6 +287,16 @@ export class LocalFollows implements Follows {
     this.#parts.refuseDenied?.(cid)
     return { cid, sequences, ttlMs }
   }
+}
+
+/** @throws {BadRequestError} if the options are too long */
+function encodeOptions(options: PinOptions, path: string): string {
+  const text = writePinOptions({ ...options, name: options.name || path }).toString()
+  if (text.length > MAX_OPTIONS_CHARACTERS)
+    throw new BadRequestError(
+      `the options of a follow have ${text.length} characters, at most ${MAX_OPTIONS_CHARACTERS} are allowed`
+    )
+  return text
 }
 
 const optionsOf = ({ options }: FollowState): PinOptions => readPinOptions(new URLSearchParams(options))

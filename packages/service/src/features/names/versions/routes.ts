@@ -135,7 +135,7 @@ export function versionRoutes(
   })
   server.object(routes.follow, async ({ params, query, sender, signal, by }) => {
     await refuseWithTargets(rules, params.path, { signal })
-    return await peerFor(peer, sender).follows.add(params.path, query, { signal, by })
+    return await peerFor(peer, sender).follows.add(params.path, query, { signal, by, stated: query.stated })
   })
   server.none(routes.unfollow, ({ params, sender, signal, by }) =>
     peerFor(peer, sender).follows.end(params.path, { signal, by })
