@@ -6,6 +6,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
+import { inspect } from 'node:util'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { bootstrapCluster, cleanUp, type Daemon, freePort, until } from '../support/daemon.ts'
 
@@ -43,7 +44,7 @@ it('names a dropped version, keeps it privately, and brings it back', async () =
     runs.push(await peer.ctl('publish', folder, '--name', 'blog', '--keep', '1', '-q'))
   }
   const first = runs[0]!.stdout.trim()
-  assert.match(runs[1]!.stderr, new RegExp(`^dropped version 1: ${first}. Restore it until .* name rollback blog 1\n$`))
+  assert.match(runs[1]!.stderr, new RegExp(`^dropped version 1: ${first}. It is kept until .* name rollback blog 1\n$`))
   await peer.stop('SIGKILL')
   await peer.start().ready()
   await until('strangers are refused', async () => {
@@ -90,4 +91,20 @@ it('releases the oldest dropped versions when an upload needs their space', asyn
   await Array.fromAsync(client.add([{ path: 'file', content: randomBytes(7e6) }]))
   await assert.rejects(client.versions.rollBack('large', { to: 1 }), /no peer has all of/)
   await client.versions.rollBack('large', { to: 4 })
+})
+
+it('deletes a dropped version that is purged or erased', async () => {
+  const { client } = peer
+  await client.names.create('secret')
+  const [purged, erased] = [await publish(client, 'secret', 100), await publish(client, 'secret', 100)]
+  await publish(client, 'secret', 100)
+  await Array.fromAsync(client.purgePins({ cids: [purged] }))
+  const collected: unknown[] = []
+  await until('the purged version is collected', async () => {
+    collected.push(await client.repoGc())
+    return inspect(collected, { depth: null, maxArrayLength: null }).includes(purged)
+  })
+  assert.deepEqual(await droppedOf(client, 'secret'), [2])
+  assert.deepEqual((await Array.fromAsync(client.denials.erase(erased))).at(-1)?.outstanding, [])
+  assert.deepEqual(await droppedOf(client, 'secret'), [])
 })

@@ -58,6 +58,11 @@ it('publishes folders, keeps the last versions, and goes back', async () => {
   assert.match(await ctl('name', 'rollback', 'blog'), new RegExp(`^blog is at version 2: ${second}`))
   assert.equal(await current(), `/ipfs/${second}`)
   await assert.rejects(client.client.versions.rollBack('blog'), /no earlier version. Its versions: 3, 2/)
+  await client.client.repoGc()
+  const restored = await client.client.versions.rollBack('blog', { to: 1 })
+  assert.deepEqual([restored.versions.length, await current()], [3, `/ipfs/${published[0]}`])
+  await client.client.versions.rollBack('blog', { to: 2 })
+  await client.client.unpin(published[0]!)
 })
 
 it('leaves the name as it is while the content has no copies', async () => {

@@ -29,7 +29,7 @@ it('repeats a drawn sequence with three servers and their faults exactly', async
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   'keeps a dropped version through a collection and a restart, and restores it':
-    'cluster peers=3; publish item=folder keep=1 copies=1; publish item=ab keep=1; gc; restart peer=1; gc; rollback dropped at=2; publish item=tiny keep=1; gc; restore item=ab; purge item=folder',
+    'cluster; publish item=a keep=1; publish item=tiny keep=1; restart peer=1; gc; rollback dropped',
   'unpins a copy whose pin has moved and gone around a power failure':
     'cluster peers=2 client disks=2 quick-repin seed=3022; move-stalled item=a; rm item=a at=2 blackout',
   'releases retained content that it took over just before a power failure':

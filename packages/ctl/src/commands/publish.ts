@@ -84,7 +84,7 @@ function describeDropped(before: NameVersions, { name, versions, dropped }: Name
     const advice =
       keptUntilMs === undefined
         ? 'Its content is not kept'
-        : `Restore it until ${layoutSecond(keptUntilMs)} with: quorate-ctl name rollback ${printable(name)} ${number}`
+        : `It is kept until ${layoutSecond(keptUntilMs)}, unless its space is needed. Restore it with: quorate-ctl name rollback ${printable(name)} ${number}`
     return `dropped version ${number}: ${cid}. ${advice}`
   })
 }

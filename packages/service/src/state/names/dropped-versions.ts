@@ -108,13 +108,13 @@ export interface Standing {
   readonly untilMs: number
 }
 
-/** Returns the recursive ordinary pin that the owner of a series, or the operators, have on a CID. */
+/** Returns the recursive, public ordinary pin that the owner of a series, or the operators, have on a CID. */
 export async function plainPinOf(state: DroppedState, series: Series, cid: CidString): Promise<Pin | undefined> {
   return plainIn(await holdingOf(state, cid, ownerIn(series.id)), series)
 }
 
 const plainIn = ({ claims }: Holding, series: Series): Pin | undefined =>
-  claims.find(({ claimant, pin }) => claimant === plainClaimantOf(series) && isWhole(pin))?.pin
+  claims.find(({ claimant, pin }) => claimant === plainClaimantOf(series) && isWhole(pin) && pin.private !== true)?.pin
 
 const isWhole = ({ mode, type }: Pin): boolean => mode === 'recursive' || type === 'meta-pin'
 
