@@ -70,7 +70,8 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
       (it.claims.has('operator') || (endsOld && (isOnlyOwned(it) || (it === named && waitsWhole(it)))))
     // Like the number of a peer, `from` wraps around to an item that applies.
     const from = [named, ...world.entries].find(canBeOld)
-    const send = routes[args.via ?? Object.keys(routes)[0]!]
+    // The proxy is not the default, because it changes nothing while nobody has the first block.
+    const send = routes[args.via ?? (endsOld ? 'service' : 'rest')]
     if (from === undefined || send === undefined || !isPlain(entry)) return false
     if (endsOld && (await world.eventually(() => isNamed(world, from)))) return false
     const inherited = from.claims.get('operator') ?? from.superseded?.claim
