@@ -34,7 +34,7 @@ type Case = (scene: Scene) => Promise<unknown>
 
 export const first = async (answer: Promise<Buffer>): Promise<Json> => linesOf(await answer)[0]!
 export const pinsOf = async ({ rpc }: Caller): Promise<string[]> =>
-  linesOf(await rpc('pin/ls', [], { stream: 'true' })).map(({ Cid }) => String(Cid))
+  linesOf(await rpc('pin/ls', [], { type: 'recursive', stream: 'true' })).map(({ Cid }) => String(Cid))
 const labelsOf = async ({ rpc }: Caller, command = 'key/ls'): Promise<unknown[]> =>
   ((await first(rpc(command))).Keys as Json[]).map(({ Name }) => Name)
 
@@ -175,7 +175,9 @@ export const commandCases: Readonly<Record<string, Case | typeof REFUSED>> = {
   },
   async 'pin/ls'(scene) {
     const { rpc, shared, theirs } = scene
-    assert.deepEqual((await first(rpc('pin/ls'))).Keys, { [shared]: { Type: 'recursive', Name: 'mine' } })
+    assert.deepEqual((await first(rpc('pin/ls', [], { type: 'recursive' }))).Keys, {
+      [shared]: { Type: 'recursive', Name: 'mine' }
+    })
     assert.deepEqual((await first(rpc('pin/ls', [], { name: 'hidden' }))).Keys, {})
     assert.equal(linesOf(await rpc('pin/ls', [], { type: 'all', stream: 'true' })).length, 2)
     const inner = String((await first(rpc('refs', [theirs]))).Ref)
@@ -192,7 +194,9 @@ export const commandCases: Readonly<Record<string, Case | typeof REFUSED>> = {
     const { rpc, shared, theirs } = scene
     await failsAlike(theirs, absentCid(), (cid) => rpc('pin/update', [cid, shared]))
     await rpc('pin/update', [shared, theirs])
-    assert.deepEqual((await first(rpc('pin/ls'))).Keys, { [theirs]: { Type: 'recursive', Name: 'mine' } })
+    assert.deepEqual((await first(rpc('pin/ls', [], { type: 'recursive' }))).Keys, {
+      [theirs]: { Type: 'recursive', Name: 'mine' }
+    })
     await rpc('pin/update', [theirs, shared], { unpin: 'false' })
     await rpc('pin/rm', [theirs])
   },

@@ -316,7 +316,7 @@ for (const where of places) {
       const { token } = await newOwner(site)
       const url = `http://127.0.0.1:${site.ports.proxy}/api/v0`
       const kubo = create({ url, headers: { authorization: `Bearer ${token}` } })
-      const pins = async () => (await Array.fromAsync(kubo.pin.ls())).map(({ cid }) => String(cid))
+      const pins = async () => (await Array.fromAsync(kubo.pin.ls({ type: 'recursive' }))).map(({ cid }) => String(cid))
       const file = await kubo.add(`file ${where}`, { pin: false })
       const root = await kubo.dag.put({ file: file.cid }, { pin: true })
       assert.deepEqual(await pins(), [String(root)])
