@@ -36,7 +36,11 @@ it('keeps a holder outstanding until it has given up an older version with parts
     const small = { CLUSTER_EMBEDDED_STORAGEMAX: '1MB' }
     await behind.start([], small).ready()
 
-    const erase = async (path: string) => (await succeed(first, 'erase', '--yes', '--reason', 'test', path)).stdout
+    async function erase(path: string): Promise<string> {
+      const { code, stdout, stderr } = await first.ctl('erase', '--yes', '--reason', 'test', path)
+      assert.equal(code, stdout.includes('Outstanding') ? 4 : 0, stderr)
+      return stdout
+    }
     assert.match(await erase('/unrelated'), /Erased on 3 of 3 peers/)
     assert.match(await erase('/log'), /Erased on 2 of 3 peers.*\nOutstanding: peer3: its older version of a tree/)
     await behind.stop('SIGKILL')
