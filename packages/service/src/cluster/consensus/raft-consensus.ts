@@ -324,11 +324,14 @@ export class RaftConsensus {
    * Waits until this peer has applied every write that was committed before the call, so that the following reads are
    * linearizable.
    *
+   * @param options - with `isForWrite`, the call waits through an election for as long as a write does, and no longer
    * @throws {ConsensusUnavailableError} if there is no quorum
    */
-  async readBarrier(options: AbortOptions = {}): Promise<void> {
+  async readBarrier({ isForWrite, ...options }: AbortOptions & { readonly isForWrite?: boolean } = {}): Promise<void> {
+    const timeout = isForWrite ? AbortSignal.timeout(this.#init.waitForLeaderTimeoutMs + this.slackMs()) : undefined
+    const signals = [options.signal, timeout].filter((signal) => signal !== undefined)
     try {
-      await this.#components.raft.readBarrier(options)
+      await this.#components.raft.readBarrier(timeout ? { signal: AbortSignal.any(signals) } : options)
     } catch (error) {
       throw new ConsensusUnavailableError(`no quorum could be reached in time: ${this.quorum()}`, { cause: error })
     }

@@ -120,7 +120,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     // For 0.26.0: it cannot merge an upload while it applies the command, so this server merges it with what it knows.
     const mergesHere = requests.some(({ upload }) => upload !== undefined) && !consensus.hasLevel(SAFE_DEFAULTS_LEVEL)
     if (mergesHere || requests.some(({ stated, replaces }) => (stated ?? replaces) !== undefined))
-      await consensus.readBarrier(call)
+      await consensus.readBarrier({ ...call, isForWrite: true })
     const owner = await owners.get(name, call)
     using turn = new DisposableStack()
     let isHeavy = false

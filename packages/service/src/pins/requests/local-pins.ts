@@ -41,22 +41,17 @@ import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-c
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
 import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
-import type { ClaimScope } from '../../state/log/ops.ts'
 import type { ChangeFeed } from '../../state/pins/change-feed.ts'
 import {
   type ClaimedPin,
   claimOf,
   isSuperseded,
   OPERATORS,
-  rootClaimant,
-  UPLOAD,
   unlessHidden,
   withClaim,
   withCopiesOfRoot,
-  withOnly,
   withoutOwners
 } from '../../state/pins/claims.ts'
-import { SHARD_OF } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { isPart } from '../../state/pins/removed-pin.ts'
 import { strengthened } from '../../state/pins/upload-merge.ts'
@@ -75,6 +70,7 @@ import {
   prepareUpdate,
   type ReplicationDefaults
 } from './pin-request.ts'
+import { keepingShards, labelled, scopeOf } from './request-claims.ts'
 import { labelledLike, takenOver, type UploadWrite, uploadWrite } from './upload-request.ts'
 import { replacementsIn, type WhyComponents, whyKept, whyNotReplaced } from './why.ts'
 
@@ -121,39 +117,6 @@ export interface LocalPinsInit {
 
 export const isExpired = (pin: Pin): boolean =>
   pin.protected !== true && clusterClock.hasPassed(pin.expireAtMs ?? Infinity)
-
-/**
- * Determines the claimant on whose behalf a request is made.
- *
- * The claimant of a shard is derived from the request's metadata. If the metadata names the shard's root, that root is
- * the claimant. Otherwise the unfinished upload is.
- */
-function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['claimant'] = OPERATORS): ClaimScope {
-  if (request?.part?.type !== 'shard-pin') return { claimant }
-  const root = request.options.metadata[SHARD_OF]
-  return root === undefined ? { claimant: UPLOAD } : { claimant: rootClaimant(root), replaces: UPLOAD }
-}
-
-/** The pin as the operators, versions, follows and mirrors want it. The other claimants only keep blocks. */
-const labelled = (all: ClaimedPin | undefined): Pin | undefined =>
-  all && withOnly(all, ({ claimant }) => /^(?:operators$|series:|mirror:)/.test(claimant))?.pin
-
-/** A request that withholds or publishes sharded content leaves it in its shards, instead of being refused. */
-function keepingShards(request: PinsetRequest, all: ClaimedPin | undefined): PinsetRequest {
-  const { options, part } = request
-  const root = withoutOwners(all)?.pin
-  if (root?.type !== 'meta-pin' || part !== undefined || options.private === undefined) return request
-  if (!options.private && claimOf(all, OPERATORS)?.private !== true && root.private !== true) return request
-  return {
-    ...request,
-    options: {
-      ...withCopiesOfRoot(options, root),
-      name: options.name || root.name,
-      shardSizeBytes: root.shardSizeBytes
-    },
-    part: { type: 'meta-pin', reference: root.reference }
-  }
-}
 
 /**
  * Returns the options for the additional log commands that a request causes. The request's `stamp` is left out. A stamp
@@ -228,7 +191,8 @@ export class LocalPins implements Pins {
     // another server may have just pinned `cid`. If this server did not see that pin, the copied options would
     // overwrite it. A replacement must also see a name that has just been published.
     if ((pinUpdate ?? replaces) !== undefined) await this.refresh('default', call)
-    else if (stated !== undefined || this.#mergesHere(upload)) await this.refresh('linearizable', call)
+    else if (stated !== undefined || this.#mergesHere(upload))
+      await consensus.readBarrier({ ...call, isForWrite: true })
     const existing = await state.claims(cid)
     const request = { cid, options, ...(pinUpdate === undefined && labelled(existing) && { stated }) }
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
