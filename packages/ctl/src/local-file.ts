@@ -19,6 +19,8 @@ const REREAD_PAUSE_MS = 250
 const WATCH_MS = 100
 const LOOK_MS = 5
 const CHECK_BYTES = 1024 * 1024
+/** A checksum costs half as much as the hash, so it is left out for files that have not changed for this long. */
+const IN_USE_MS = 3_600_000
 const SECOND = 1_000_000_000n
 
 export class FileChangedError extends CtlError {
@@ -97,7 +99,8 @@ export class LocalFile implements Disposable {
   /** Whether the file was changed so recently that a further write may leave its times as they are. */
   readonly #isFresh: boolean
   #bytes = 0
-  #checksum = 0
+  /** Without a checksum, any change of the file means that it must be read again. */
+  #checksum: number | undefined
 
   /** @throws {CtlError} if the file cannot be opened */
   constructor(path: string, options: ReadOptions, flags: number | string = 'r') {
@@ -113,6 +116,7 @@ export class LocalFile implements Disposable {
     const { size, ctimeNs } = this.stats
     this.#limit = Math.min(Number(size) || Number.POSITIVE_INFINITY, options.maxBytes ?? Number.POSITIVE_INFINITY)
     this.#isFresh = Math.abs(ageMsOf(ctimeNs, this.openedAtMs)) <= stepMsOf(ctimeNs)
+    if (options.isRepeat || ageMsOf(ctimeNs, this.openedAtMs) < IN_USE_MS) this.#checksum = 0
   }
 
   [Symbol.dispose](): void {
@@ -130,7 +134,8 @@ export class LocalFile implements Disposable {
     if (this.#bytes >= CHECK_BYTES) this.#sizeUnlessRewritten()
     const room = left < buffer.length ? buffer.subarray(0, left) : buffer
     const count = orReadError(this.path, () => readSync(this.#handle, room))
-    this.#checksum = crc32(count < room.length ? room.subarray(0, count) : room, this.#checksum)
+    if (this.#checksum !== undefined)
+      this.#checksum = crc32(count < room.length ? room.subarray(0, count) : room, this.#checksum)
     this.#bytes += count
     return count
   }
@@ -157,7 +162,7 @@ export class LocalFile implements Disposable {
     const size = this.#sizeUnlessRewritten()
     if (size === 0n) return
     // A program that replaces the content of a file empties it first.
-    if (firstSize === 0n) throw new FileChangedError(this.path)
+    if (firstSize === 0n || this.#checksum === undefined) throw new FileChangedError(this.path)
     if (this.#isFresh && size > firstSize) {
       const middle = await this.#watch(size)
       // A file that stops growing was probably being copied, and the next reading gets all of it.

@@ -55,6 +55,16 @@ describe('a reading', { concurrency: true }, () => {
     })
 })
 
+it('fails the reading of a file that had rested for long, and is then rewritten and grows', async (t) => {
+  const path = join(folder, 'old')
+  fs.writeFileSync(path, Buffer.alloc(2 * MIB, 'a'))
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 86_400_000 })
+  const pieces = readVerified(path, { signal: t.signal })
+  await pieces.next()
+  overwrite(path, 3 * MIB, 'b')
+  await assert.rejects(buffer(pieces), FileChangedError)
+})
+
 /** Rewrites the file with the next letter after the first piece of each reading, for some readings. */
 function rewriteDuringReadings(t: TestContext, path: string, bytes: number, times: number): void {
   fs.writeFileSync(path, Buffer.alloc(bytes, 'A'))
