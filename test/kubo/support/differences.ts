@@ -84,7 +84,6 @@ const WITHOUT_EFFECT: Readonly<Record<string, readonly string[]>> = {
   add: ['quieter|Q'],
   'dag/export': ['progress|p'],
   'dag/import': ['silent'],
-  'pin/add': ['progress'],
   'pin/ls': ['quiet|q'],
   ls: ['headers|v', 'long|l'],
   'files/stat': ['hash', 'size']
@@ -334,12 +333,7 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    reason: 'An empty list of pin/ls has Keys, as in IPFS Cluster.',
-    example: () => request('pin/ls', [], {}),
-    expect: ({ call }, kubo) => (isListing(call, kubo) ? listing(call, listedIn(kubo), kubo.pins) : undefined)
-  },
-  {
-    reason: 'pin/ls names a CID once, also if the arguments repeat it.',
+    reason: 'pin/ls names a CID once, also if the arguments repeat it, and an empty list has Keys.',
     example: ({ tree }) => request('pin/ls', [tree, tree], { stream: 'true' }, pin(tree)),
     expect: ({ call }, kubo) =>
       isListing(call, kubo)
