@@ -294,6 +294,18 @@ export const DIFFERENCES: readonly Difference[] = [
         : undefined
   },
   {
+    reason: 'pin/add without a name keeps the name of an existing pin. Kubo deletes it.',
+    example: ({ file }) => request('pin/add', [file], {}, pin(file, { name: 'kept' })),
+    expect: (generated, kubo) => {
+      const withName = (line: string): string => {
+        const [cid, , name] = line.split(' ')
+        const earlier = pinsBefore(generated).findLast((one) => one.cid === cid && one.name !== '')
+        return name === undefined && earlier !== undefined ? `${line} ${earlier.name}` : line
+      }
+      return generated.call.command === 'pin/add' ? { ...kubo, pins: kubo.pins.map(withName) } : undefined
+    }
+  },
+  {
     reason: 'pin/update makes a direct pin recursive. Kubo keeps both.',
     example: ({ tree, file }) => request('pin/update', [tree, file], {}, pin(tree), pin(file, { recursive: 'false' })),
     expect: ({ call }, kubo) => {
