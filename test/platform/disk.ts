@@ -10,6 +10,7 @@ import type { Machine } from './machine.ts'
 import { cacheOf } from './page-cache.ts'
 import { type Call, type Loose, patch, perSimulation, systemError } from './patch.ts'
 import { EPOCH_MS, kernel } from './scheduler.ts'
+import { socketTable } from './tcp.ts'
 import { wallClockMs } from './time.ts'
 
 export const real: typeof fs = { ...fs }
@@ -27,6 +28,8 @@ interface OpenFile {
 
 const disk = perSimulation(() => ({
   files: new Map<number, OpenFile>(),
+  /** The unread part of each open table of sockets. */
+  tables: new Map<number, Buffer>(),
   /** The time of the last write, by inode. */
   times: new Map<number, number>(),
   /** The machine whose space each inode uses. */
@@ -139,12 +142,15 @@ function openSync(path: Loose, given: string | number | null, mode?: number): nu
   const flags = flagsOf(given ?? 'r')
   // A simulated process must not change the real one.
   if (flags & O_ACCMODE && pathOf(path).startsWith('/proc/')) throw systemError('EACCES', 'open')
-  const open = (): number => real.openSync(path, flags & ~(O_TRUNC | O_DSYNC), mode)
+  const isTable = path === '/proc/net/tcp' || path === '/proc/net/tcp6'
+  const open = (): number => real.openSync(isTable ? '/dev/null' : path, flags & ~(O_TRUNC | O_DSYNC), mode)
   const isNew = flags & O_CREAT && statOf(path) === undefined
   const fd = isNew ? changeName('open', open, path) : open()
   const { cleanups } = kernel.current.main
-  const { files, times } = disk()
+  const { files, tables, times } = disk()
+  if (path === '/proc/net/tcp') tables.set(fd, Buffer.from(socketTable()))
   const close = (): void => {
+    tables.delete(fd)
     files.delete(fd)
     cleanups.delete(close)
     real.closeSync(fd)
@@ -155,6 +161,15 @@ function openSync(path: Loose, given: string | number | null, mode?: number): nu
   if (isNew) times.set(ino, wallClockMs())
   if (flags & O_TRUNC && size > 0) ftruncateSync(fd)
   return fd
+}
+
+function readSync(fd: number, buffer: Loose, ...rest: Loose[]): number {
+  const { tables } = disk()
+  const table = tables.get(fd)
+  if (table === undefined) return real.readSync(fd, buffer, ...(rest as []))
+  const length = table.copy(buffer)
+  tables.set(fd, table.subarray(length))
+  return length
 }
 
 function ftruncateSync(fd: number, size = 0): void {
@@ -284,7 +299,7 @@ const settingTimes =
 
 export function replaceDisk(): void {
   patch(fs, {
-    ...{ openSync, closeSync, writeSync, writevSync, ftruncateSync, fsyncSync, mkdirSync, rmSync },
+    ...{ openSync, closeSync, readSync, writeSync, writevSync, ftruncateSync, fsyncSync, mkdirSync, rmSync },
     ...{ copyFileSync, cpSync, opendirSync, fdatasyncSync: fsyncSync },
     writeFileSync: (path, data, options) => writeFileSync(path, data, options),
     appendFileSync: (path, data, options) => writeFileSync(path, data, options, 'a'),

@@ -6,6 +6,7 @@
 import { channel } from 'node:diagnostics_channel'
 import type { Server } from 'node:net'
 import { Duplex } from 'node:stream'
+import { formatEnd } from '../../packages/http/src/local/socket-owner.ts'
 import type { Machine } from './machine.ts'
 import { type Loose, perSimulation, systemError } from './patch.ts'
 import { kernel, Lane, type Thread } from './scheduler.ts'
@@ -29,6 +30,15 @@ export interface Listener {
 export const ports = perSimulation(() => ({ listeners: new Map<number, Listener>(), next: 32_768 }))
 
 const sockets = perSimulation(() => new Map<TcpSocket, Thread>())
+
+/** The content of Linux's `/proc/net/tcp`. All simulated processes belong to the user of the test. */
+export function socketTable(): string {
+  const end = (port: number): string => formatEnd(LOOPBACK, port, false)
+  const row = ({ localPort, remotePort }: TcpSocket): string =>
+    `0: ${end(localPort)} ${end(remotePort)} 01 0:0 0:0 0 ${process.geteuid!()} 0 1\n`
+  const callers = [...sockets().keys()].filter((socket) => !('server' in socket))
+  return callers.map(row).join('')
+}
 
 /** Destroys the sockets of the running thread. An HTTP agent then forgets them. */
 export function dropSockets(): void {

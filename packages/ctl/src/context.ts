@@ -4,6 +4,7 @@
  */
 
 import { printable } from '@quorate/base/printable'
+import { readTokenFile } from '@quorate/base/token-file'
 import {
   type Codec,
   createClient,
@@ -153,13 +154,16 @@ async function connect(
     args.has('proxy') || args.has('limit-rate') ? (await import('./link-options.ts')).readLinkOptions(args) : {}
   const confirmation = new ReadConfirmation()
   try {
+    const peerUrl = hosts.length === 1 ? browserUrl(hosts[0]!, https) : undefined
+    const isOwnPeer = peerUrl !== undefined && basicAuth === '' && !args.has('proxy')
+    const bearer = token || (isOwnPeer && readTokenFile(io.env, peerUrl))
     const client = createClient({
       ...link,
       wrapTransport: (send) => confirmation.wrap(link.wrapTransport?.(send) ?? send),
       ...(actsAsOwner && owner !== undefined && { owner }),
       ...(urls.length > 0 ? { baseUrl: urls } : { multiaddr: hosts }),
       ...(basicAuth === '' ? {} : { basicAuth }),
-      ...(token === '' ? {} : { token }),
+      ...(bearer ? { token: bearer } : {}),
       ...(args.flag('debug') ? { log: (line: string) => void io.writeErr(`${line}\n`).catch(() => {}) } : {}),
       https,
       verifyCertificate: !args.flag('no-check-certificate'),
@@ -173,7 +177,7 @@ async function connect(
       startWaitMs: START_WAIT_MS,
       ...(datacenter === '' ? {} : { datacenter })
     })
-    return { client, confirmation, peerUrl: hosts.length === 1 ? browserUrl(hosts[0]!, https) : undefined }
+    return { client, confirmation, peerUrl }
   } catch (error) {
     throw new CtlError(errorMessage(error), {
       doing: 'parsing --host',

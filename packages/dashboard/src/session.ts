@@ -36,8 +36,8 @@ const STORED_REFUSAL = 'refusal'
  */
 export const token = sessionStorage.getItem(STORED_TOKEN) ?? undefined
 export const needsToken = token === undefined && 'needsToken' in document.documentElement.dataset
-/** The reason why the peer rejected the previous session's token. Empty if it did not. */
-export const lastRefusal = sessionStorage.getItem(STORED_REFUSAL) ?? ''
+/** The reason why the peer rejected the previous session's token, or this page's request. Empty if it did not. */
+export const lastRefusal = sessionStorage.getItem(STORED_REFUSAL) || (document.documentElement.dataset.needsToken ?? '')
 sessionStorage.removeItem(STORED_REFUSAL)
 
 /**

@@ -76,7 +76,11 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, section)
   }
   const ownHosts = section.subdomainHosts.flatMap((name) => [name, `*.ipfs.${name}`, `*.ipns.${name}`])
-  return new HttpListener(endpoint, { ...section, allowedHosts: [...section.allowedHosts, ...ownHosts] }, parts.logger)
+  const allowedHosts = [...section.allowedHosts, ...ownHosts]
+  // By default anybody may read public content, and the admins of this machine get no more than that.
+  const isDefault = section.anonymousRole === 'default' && section.basicAuthCredentials === undefined
+  const anonymousRole = isDefault ? 'read' : section.anonymousRole
+  return new HttpListener(endpoint, { ...section, allowedHosts, anonymousRole }, parts.logger)
 }
 
 /**

@@ -26,6 +26,7 @@ import { closeInStages } from './connections.ts'
 import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
 import type { HttpEndpoint } from './endpoint.ts'
 import { callerOf, ignoredHost } from './forwarded.ts'
+import type { LocalCallers } from './local/local-callers.ts'
 import { keepPrivate } from './private-answer.ts'
 import { RateLimit } from './rate-limit.ts'
 import { requestBudget } from './request-budget.ts'
@@ -41,6 +42,7 @@ export class Admission {
   readonly #endpoint: HttpEndpoint
   readonly #config: GuardedSection
   readonly #logs: AuditLogs
+  readonly #local: LocalCallers
   readonly #rateLimit: RateLimit
   /**
    * The IP address behind each socket that came in over libp2p. The rate limit applies to this address, and not to the
@@ -48,7 +50,8 @@ export class Admission {
    */
   readonly #ipOf = new WeakMap<Duplex, string>()
 
-  constructor(endpoint: HttpEndpoint, config: GuardedSection, logs: AuditLogs) {
+  constructor(endpoint: HttpEndpoint, config: GuardedSection, logs: AuditLogs, local: LocalCallers) {
+    this.#local = local
     this.#endpoint = endpoint
     this.#config = config
     this.#logs = logs
@@ -61,7 +64,7 @@ export class Admission {
   }
 
   /** Returns the check for the requests of one listen address. */
-  checkFor(isSecure: boolean, isUnix = false): (request: FastifyRequest, reply: FastifyReply) => Checked {
+  checkFor(isSecure: boolean, socketFile?: string): (request: FastifyRequest, reply: FastifyReply) => Checked {
     const config = this.#config
     const policy: WebAccessPolicy = { ...config, section: this.#endpoint.section, hostname: hostname() }
     // The host check prevents DNS rebinding. That attack fails anyway with TLS, or if every request needs credentials
@@ -78,7 +81,7 @@ export class Admission {
       if (fault !== undefined) throw this.#refusal(fault, request)
       acceptedHost = host
     }
-    return (request, reply) => this.#admit(policy, checkHost, isUnix, request, reply)
+    return (request, reply) => this.#admit(policy, checkHost, socketFile, request, reply)
   }
 
   /**
@@ -88,7 +91,7 @@ export class Admission {
   #admit(
     policy: WebAccessPolicy,
     checkHost: (host: string, request: IncomingMessage) => void,
-    isUnix: boolean,
+    socketFile: string | undefined,
     request: FastifyRequest,
     reply: FastifyReply
   ): Checked {
@@ -151,7 +154,7 @@ export class Admission {
           reply.header('WWW-Authenticate', sender.challenge)
           throw new UnauthorizedError(sender.message)
         }
-        if (sender.name === '' && peer === undefined) this.#refuseWithoutPolicy(reply, isUnix)
+        if (sender.name === '' && peer === undefined) this.#refuseWithoutPolicy(reply, socketFile !== undefined)
         if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
         if (role === 'admin') this.#logs.auditLog?.watch(reply, sender)
         const acting = actingAs(sender, raw)
@@ -172,12 +175,19 @@ export class Admission {
         .code(307)
         .header('Location', `${pathOf(raw)}/`)
         .send()
-    const identify = () =>
-      realm === undefined ? authenticate(this.#config, tokens, raw, tokenHeader) : authenticateToken(tokens, raw, realm)
+    const identify = () => {
+      if (realm !== undefined) return authenticateToken(tokens, raw, realm)
+      const local = {
+        isForAnybody: this.#endpoint.isForAnybody?.(request) === true,
+        token: this.#local.token,
+        judge: () => this.#local.judge(raw, socketFile)
+      }
+      return authenticate(this.#config, tokens, raw, local, tokenHeader)
+    }
     const sender = isPublic ? undefined : (peer ?? identify())
     if (!(sender instanceof Promise)) return admitSender(sender)
     return sender.then((checked) => {
-      // The connection may have closed while the token was being verified. The route must not run then, because it
+      // The connection may have closed while the sender was being identified. The route must not run then, because it
       // would wait forever for a `close` event that has already fired.
       if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
       return admitSender(checked)

@@ -29,6 +29,7 @@ import { clusterClock, idOfToken, isTokenOf } from '@quorate/rules'
 import { belowAdmin } from './below-admin.ts'
 import { callerOf } from './forwarded.ts'
 import { verifyJwt } from './json-web-token.ts'
+import type { Verdict } from './local/local-callers.ts'
 
 const REALM = 'realm="Restricted IPFS Cluster API"'
 const OWNER_HEADER = ownerHeader.toLowerCase()
@@ -242,19 +243,32 @@ const digest = (text: string): Buffer => createHash('sha256').update(text).diges
 export type AnonymousAccess = 'open' | 'starting' | 'local' | 'closed'
 
 /** The section of an API that obeys the policy of the cluster, which can change while the API is open. */
-export type GuardedSection = HttpApiSection & { readonly anonymousAccess?: () => AnonymousAccess }
+export type GuardedSection = HttpApiSection & {
+  readonly anonymousAccess?: () => AnonymousAccess
+  /** The value of `cluster.admin_group`. */
+  readonly adminGroup?: string
+}
 
 /** Whether the API accepts any requests without credentials, even if only reads. */
 export const allowsAnybody = (config: GuardedSection): boolean => anonymousRole(config) !== 'none'
 
-/** The role of a sender without credentials. */
+/** The role of a sender without credentials. With `local`, local admins have the role `admin`, and others have none. */
 export function anonymousRole({
   anonymousRole,
   basicAuthCredentials,
   anonymousAccess
-}: Pick<GuardedSection, 'anonymousRole' | 'basicAuthCredentials' | 'anonymousAccess'>): AccessRole | 'none' {
+}: Pick<GuardedSection, 'anonymousRole' | 'basicAuthCredentials' | 'anonymousAccess'>): AccessRole | 'none' | 'local' {
   if (anonymousAccess?.() === 'closed') return 'none'
-  return anonymousRole === 'default' ? (basicAuthCredentials === undefined ? 'admin' : 'none') : anonymousRole
+  return anonymousRole === 'default' ? (basicAuthCredentials === undefined ? 'local' : 'none') : anonymousRole
+}
+
+/** What an API whose anonymous role is `local` needs to know about a request without credentials. */
+export interface LocalCheck {
+  /** Whether anybody may send this request. */
+  readonly isForAnybody: boolean
+  /** The token from the API's token file, if it has one. */
+  readonly token: string | undefined
+  readonly judge: () => Verdict | Promise<Verdict>
 }
 
 /**
@@ -263,12 +277,14 @@ export function anonymousRole({
  * @param tokens - the access tokens of the cluster, or undefined if the peer has not loaded them yet
  * @param tokenHeader - another header, besides `Authorization`, that may contain an access token
  * @returns the sender, or a challenge if the credentials are missing or invalid. The result is a promise only for a
- *   JSON Web Token and for an unknown access token, so that all other requests are handled synchronously
+ *   JSON Web Token, an unknown access token and the first request of a local connection, so that all other requests are
+ *   handled synchronously
  */
 export function authenticate(
   config: GuardedSection,
   tokens: KnownTokens | undefined,
   request: IncomingMessage,
+  local: LocalCheck,
   tokenHeader?: string
 ): Sender | AuthChallenge | Promise<Sender | AuthChallenge> {
   const { basicAuthCredentials: passwords, basicAuthRoles } = config
@@ -296,10 +312,28 @@ export function authenticate(
     )
   }
   const role = anonymousRole(config)
-  if (role !== 'none')
-    return { name: '', role, ...(config.anonymousAccess && { hasValidToken: () => allowsAnybody(config) }) }
-  return { message: 'unauthorized: no auth provided', challenge: [`Bearer ${REALM}`, `Basic ${REALM}`] }
+  if (role === 'none') return askForCredentials('no auth provided')
+  const anonymous = (role: AccessRole): Sender => ({
+    name: '',
+    role,
+    ...(config.anonymousAccess && { hasValidToken: () => allowsAnybody(config) })
+  })
+  if (role !== 'local') return anonymous(role)
+  if (local.isForAnybody) return anonymous('read')
+  if (token !== undefined && local.token !== undefined && timingSafeEqual(digest(token), digest(local.token))) {
+    // The IPFS proxy would pass the header of an anonymous sender on to Kubo.
+    delete request.headers.authorization
+    return anonymous('admin')
+  }
+  const decide = (verdict: Verdict) => (verdict === true ? anonymous('admin') : askForCredentials(verdict))
+  const verdict = local.judge()
+  return verdict instanceof Promise ? verdict.then(decide) : decide(verdict)
 }
+
+const askForCredentials = (why: string): AuthChallenge => ({
+  message: `unauthorized: ${why}`,
+  challenge: [`Bearer ${REALM}`, `Basic ${REALM}`]
+})
 
 /** Like {@link authenticate}, but accepts only an access token, and asks for one as the password in this realm. */
 export async function authenticateToken(

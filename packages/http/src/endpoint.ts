@@ -40,6 +40,8 @@ export interface HttpEndpoint {
    * certain IPNS names. If the route has no such rule, it refuses limited tokens.
    */
   readonly ruleFor?: (request: FastifyRequest) => LimitRule | undefined
+  /** Whether callers that are not local admins may send this request too, while `anonymous_role` has its default. */
+  readonly isForAnybody?: (request: FastifyRequest) => boolean
   /** Whether web pages of any origin may send this request. Such a request needs no credentials. */
   readonly isForAnyOrigin?: (request: FastifyRequest) => boolean
   /** Creates the answer for an error. */

@@ -103,7 +103,7 @@ const listOf = (header: string | string[] | undefined): string[] =>
  * Converts an IPv4-mapped address to plain IPv4. A socket that listens on `::` reports an IPv4 caller as, for example,
  * `::ffff:10.0.0.1`.
  */
-const unmapped = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')
+export const unmapped = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')
 
 /**
  * Parses one entry of `X-Forwarded-For` into an IP address in canonical form, without the port that some proxies add.

@@ -13,11 +13,12 @@ import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
 import { descriptorsFor, errorMessage, type Logger, type Startable } from '@quorate/base'
 import { ApiError, hideTokenSecrets, pinLimits, RouteNotFoundError } from '@quorate/client/api'
-import { decodeIdentity, type HttpApiSection, listenOptions } from '@quorate/config'
+import { decodeIdentity, listenOptions } from '@quorate/config'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { AccessLog } from './access-log.ts'
 import { Admission, checkHook } from './admission.ts'
 import { AuditLog } from './audit-log.ts'
+import { anonymousRole, type GuardedSection } from './authenticate.ts'
 import { beforeHead } from './before-head.ts'
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
 import { Connections } from './connections.ts'
@@ -26,6 +27,7 @@ import { codeOf, retryAfter } from './error-response.ts'
 import { callerOf, rememberCaller, TrustedProxies } from './forwarded.ts'
 import { serveHttp2 } from './http2.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
+import { LocalCallers } from './local/local-callers.ts'
 
 export { checkHook, pathOf } from './admission.ts'
 export type { EndpointContext, HttpEndpoint } from './endpoint.ts'
@@ -50,11 +52,12 @@ const MIN_TLS_VERSION = 'TLSv1.2'
 
 export class HttpListener implements Startable {
   readonly #endpoint: HttpEndpoint
-  readonly #config: HttpApiSection
+  readonly #config: GuardedSection
   readonly #logger: Logger
   readonly #maxConnections: number
   readonly #proxies: TrustedProxies
   readonly #admission: Admission
+  readonly #local: LocalCallers
   readonly #stopping = new AbortController()
   readonly #apps: FastifyInstance[] = []
   #detached: Promise<FastifyInstance> | undefined
@@ -68,7 +71,7 @@ export class HttpListener implements Startable {
   #refusalReportedMs = Number.NEGATIVE_INFINITY
 
   /** @param maxConnections - the connection limit for each listen address */
-  constructor(endpoint: HttpEndpoint, config: HttpApiSection, logger: Logger, maxConnections = MAX_CONNECTIONS) {
+  constructor(endpoint: HttpEndpoint, config: GuardedSection, logger: Logger, maxConnections = MAX_CONNECTIONS) {
     this.#endpoint = endpoint
     this.#config = config
     this.#logger = logger
@@ -78,7 +81,8 @@ export class HttpListener implements Startable {
         `${endpoint.name} ignores the X-Forwarded headers from ${address}. If that is your reverse proxy, add it to ${endpoint.section}.trusted_proxies`
       )
     )
-    this.#admission = new Admission(endpoint, config, this)
+    this.#local = new LocalCallers(config.adminGroup ?? '')
+    this.#admission = new Admission(endpoint, config, this, this.#local)
   }
 
   /** The audit log. Undefined before `start`, or if no audit log is configured. */
@@ -115,7 +119,7 @@ export class HttpListener implements Startable {
           await removeDeadSocket(socketFile)
         }
         // A Unix socket does not use TLS, because its traffic never leaves this machine.
-        const app = await this.#createApp({ isSecure: socketFile === undefined, isUnix: socketFile !== undefined })
+        const app = await this.#createApp({ isSecure: socketFile === undefined, socketFile })
         this.#apps.push(app)
         const place = socketFile === undefined ? listenOptions(address) : { path: socketFile }
         // Use a long accept queue. A caller that finds the queue full retries only after a second or more.
@@ -125,8 +129,24 @@ export class HttpListener implements Startable {
         throw new Error(`Cannot serve ${this.#endpoint.name} on ${address}: ${errorMessage(error)}`, { cause: error })
       }
     }
+    await this.#writeTokenFiles()
     await this.#listenOverLibp2p()
     if (this.#certificate !== undefined) this.#followRenewals(this.#certificate)
+  }
+
+  /** A failure is only logged, because access tokens still work. */
+  async #writeTokenFiles(): Promise<void> {
+    // The policy is left out, because it may open the API later.
+    const { basicAuthCredentials, anonymousRole: configured } = this.#config
+    if (anonymousRole({ basicAuthCredentials, anonymousRole: configured }) !== 'local') return
+    const addresses = this.#apps.flatMap((app) => app.addresses()).filter((address) => typeof address !== 'string')
+    await this.#local
+      .start(addresses)
+      .catch((error: unknown) =>
+        this.#logger.warn(
+          `${this.#endpoint.name} needs an access token, because it has no token file: ${errorMessage(error)}`
+        )
+      )
   }
 
   /**
@@ -198,10 +218,13 @@ export class HttpListener implements Startable {
     for (const app of this.#apps) if (app.server.address() === null) app.server.close()
     clearTimeout(force)
     clearInterval(this.#certificateTimer)
+    await this.#local.stop()
     await this.#accessLog?.close()
   }
 
-  async #createApp(options: { isSecure: boolean; isUnix?: boolean } = { isSecure: true }): Promise<FastifyInstance> {
+  async #createApp(
+    options: { isSecure: boolean; socketFile?: string | undefined } = { isSecure: true }
+  ): Promise<FastifyInstance> {
     const config = this.#config
     const endpoint = this.#endpoint
     const { sslCertFile, sslKeyFile, readTimeoutMs, readHeaderTimeoutMs, idleTimeoutMs, writeTimeoutMs } = config
@@ -278,12 +301,12 @@ export class HttpListener implements Startable {
         drainMs: DRAIN_MS
       })
 
-    const admit = this.#admission.checkFor(isSecure, options.isUnix)
+    const admit = this.#admission.checkFor(isSecure, options.socketFile)
     const ownHeaders = Object.entries(config.headers)
     app.addHook(
       'onRequest',
       checkHook((request, reply) => {
-        rememberCaller(request.raw, this.#proxies.callerOf(request.raw, options.isUnix))
+        rememberCaller(request.raw, this.#proxies.callerOf(request.raw, options.socketFile !== undefined))
         addPrefix(reply.raw, callerOf(request.raw).prefix)
         this.#accessLog?.watch(reply)
         for (const [name, values] of ownHeaders) reply.header(name, [...values])

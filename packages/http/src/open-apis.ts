@@ -1,10 +1,10 @@
 /**
- * Finds the APIs through which other machines can make changes without credentials. The daemon logs the result when it
- * starts, and `doctor` shows it.
+ * Finds the APIs that `anonymous_role` has opened to everybody. The daemon logs the result when it starts, and `doctor`
+ * shows it.
  */
 
 import { isLoopbackIp } from '@quorate/base'
-import { type ServiceConfig, sections } from '@quorate/config'
+import type { ServiceConfig } from '@quorate/config'
 import { anonymousRole } from './authenticate.ts'
 
 const NAMES = {
@@ -28,12 +28,9 @@ export function openApiWarning(api: ServiceConfig['api']): { message: string; ad
   if (open.length === 0) return undefined
   const places = open.map(({ name, place }) => `${NAMES[name]} (${place})`).join(', ')
   const keys = open.map(({ name }) => `api.${name}`).join(', ')
-  const variables = open.map(({ name }) => `${sections[name].prefix}ANONYMOUSROLE=none`).join(' ')
   return {
     message: `other machines can write without a password through ${places}`,
-    advice:
-      `create a token on that machine with \`quorate-ctl ${hostOptions(api)}token create --role admin\`. ` +
-      `Then set "anonymous_role": "none" in ${keys}, or ${variables} in the environment, and restart the peer`
+    advice: `give them access tokens instead, remove "anonymous_role" from ${keys}, and restart the peer`
   }
 }
 
@@ -47,7 +44,7 @@ export const anonymousApis = (api: ServiceConfig['api']): string[] =>
     if (section === undefined || addressesOf(section).length === 0) return []
     const role = anonymousRole({ basicAuthCredentials: undefined, ...section })
     // Read access to Consul's API is harmless here, because that API shows no pins.
-    return role === 'none' || (name === 'consul' && role !== 'admin') ? [] : [`api.${name}`]
+    return role === 'none' || role === 'local' || (name === 'consul' && role !== 'admin') ? [] : [`api.${name}`]
   })
 
 /** Returns whether at least one API is on, and none of them accepts a caller without credentials. */
@@ -83,14 +80,4 @@ function openAt(api: ServiceConfig['api'], name: ApiName): string | undefined {
 function isLocal(address: string): boolean {
   const [, protocol, host = ''] = address.split('/')
   return protocol === 'unix' || host === 'localhost' || isLoopbackIp(host)
-}
-
-/** Returns the command-line options that `quorate-ctl` needs to reach the REST API from the peer's own machine. */
-function hostOptions({ restapi }: ServiceConfig['api']): string {
-  const address = restapi?.httpListenMultiaddress[0]?.replace(/^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\//, '/ip4/127.0.0.1/')
-  if (address === undefined) return ''
-  const isHttps = restapi?.sslCertFile !== undefined && !address.startsWith('/unix/')
-  // Skip the certificate check, because the certificate is issued for the peer's host name and not for this address.
-  const https = isHttps ? '--https --no-check-certificate ' : ''
-  return address === '/ip4/127.0.0.1/tcp/9094' ? https : `--host ${address} ${https}`
 }

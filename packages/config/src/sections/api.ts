@@ -127,7 +127,7 @@ function httpShape(listen: string) {
       'The role of each user in `basic_auth_credentials`. The role `read` may only read, `pin` may also add, pin and unpin content, and `admin` may do everything. A user who is not listed here has the role `admin`.'
     ),
     anonymousRole: anonymousRole(
-      'The role of callers that send no credentials: `none` (no access), `read`, `pin` or `admin`. The value `default` means `none` if `basic_auth_credentials` is set, and `admin` otherwise. The [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) can close every API except the gateway.'
+      'The role of callers that send no credentials: `none` (no access), `read`, `pin` or `admin`. It applies to every account and every machine. The value `default` means `none` if `basic_auth_credentials` is set, and otherwise admits only [the admins of this machine](../secure/cluster.md#who-needs-a-token). The [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) can close every API except the gateway.'
     ),
     httpLogFile: path('', 'The access log, a file with one line for each request.', { omit: true }),
     auditLogFile: path('', 'The audit log, a file with one JSON object for each request that needs the role `admin`.', {
@@ -190,7 +190,7 @@ export const ipfsproxyShape = {
   idleTimeoutMs: duration('1m0s', 'How long an idle connection stays open. `0s` means no timeout.', { zero: true }),
   maxHeaderBytes,
   anonymousRole: anonymousRole(
-    'The role of callers that send no access token: `none` (no access), `read`, `pin` or `admin`. The value `default` means `admin`. The [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) can close the proxy.'
+    'The role of callers that send no access token: `none` (no access), `read`, `pin` or `admin`. It applies to every account and every machine. The value `default` admits only [the admins of this machine](../secure/cluster.md#who-needs-a-token). The [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) can close the proxy.'
   ),
   allowedHosts: texts(
     [],

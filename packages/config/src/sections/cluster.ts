@@ -308,6 +308,11 @@ export const clusterShape = {
     // This duration is never passed to a timer, so it needs no upper limit.
     { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
   ),
+  adminGroup: text(
+    'quorate-admin',
+    'The group of the operating system whose members are [admins without a token](../secure/cluster.md#who-needs-a-token) on this machine, like root and the user that runs the peer. `""` means no group.',
+    { omit: true }
+  ),
   denylistFiles: paths(
     '[Denylist files](denylists.md), which list content that this peer must refuse. The key affects only this peer, so set it on every peer.',
     {

@@ -19,7 +19,7 @@ export const openToAll = (peer: string, apis: readonly string[] = []): Finding[]
         warning(
           'access',
           `${peer} accepts requests without a token in ${apis.join(', ')}, so an owner who can reach these APIs can bypass its limits or see the content of others`,
-          'create a token with `quorate-ctl token create --role admin`, set "anonymous_role": "none" in these sections of the configuration, and restart the peer'
+          'remove "anonymous_role" from these sections of the configuration, and restart the peer'
         )
       ]
 

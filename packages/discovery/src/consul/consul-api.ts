@@ -64,6 +64,7 @@ export function createConsulApi(parts: ConsulApiComponents & Gated, section: Htt
     tokens: parts.tokens,
     tokenHeader: 'x-consul-token',
     roleFor,
+    isForAnybody: readsCatalog,
     errorResponse,
     register: (app: FastifyInstance, { stopping }: EndpointContext) => {
       app.addHook('onRequest', ({ is404, raw }, _reply, done) => done(is404 ? unsupported(pathOf(raw)) : undefined))
@@ -81,6 +82,10 @@ export function createConsulApi(parts: ConsulApiComponents & Gated, section: Htt
  */
 const roleFor = ({ method, routeOptions }: FastifyRequest): AccessRole =>
   (method === 'GET' || method === 'HEAD') && routeOptions.url !== '/v1/agent/monitor' ? 'read' : 'admin'
+
+/** Whether a request only reads nodes, services or their health, which DNS tells anybody too. */
+const readsCatalog = (request: FastifyRequest): boolean =>
+  roleFor(request) === 'read' && request.routeOptions.url?.startsWith('/v1/operator/') !== true
 
 /**
  * Whether a request removes a server, which is the only `DELETE` route. A removal moves the server's pins. It therefore

@@ -110,8 +110,7 @@ function admitPut(
   { anonymousRole }: Pick<HttpApiSection, 'anonymousRole'>
 ): undefined {
   const sender = senderOf(request.raw)
-  // By default an anonymous caller has the role `admin`. That default must not allow writes here, because operators
-  // expose a gateway only for reading.
+  // By default an anonymous caller may only read. It gets a challenge, so that it can send a token.
   if (sender === undefined || (sender.name === '' && anonymousRole === 'default')) {
     reply.header('WWW-Authenticate', 'Bearer')
     throw new UnauthorizedError('unauthorized: an IPNS record needs an access token with the role pin')

@@ -4,6 +4,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import { escapeXml } from '@quorate/base/xml'
 import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
 import type { HttpApiSection, PublicGateway } from '@quorate/config'
 import { allowsAnybody, type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
@@ -51,7 +52,8 @@ const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
  */
 export function dashboardRoutes(
   app: FastifyInstance,
-  { gateway, publicGateway, gatewaySection }: DashboardLinks
+  { gateway, publicGateway, gatewaySection }: DashboardLinks,
+  section: HttpApiSection
 ): void {
   const isGatewayClosed = gatewaySection !== undefined && !allowsAnybody(gatewaySection)
   const open = { config: { role: 'none' } }
@@ -61,8 +63,13 @@ export function dashboardRoutes(
   app.get('/ui', open, (_request, reply) => reply.code(307).header('Location', 'ui/').send())
   const errorHandler = (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
     if (!(error instanceof UnauthorizedError)) throw error
-    // The browser shows this sign-in page if the user cancels the password prompt.
-    sendPage(reply.code(401), true).catch((failure: unknown) => void reply.send(failure))
+    // The browser shows this sign-in page if the user cancels the password prompt. If other callers need no credentials,
+    // there is no prompt, and the page says why this caller does.
+    const isExplained = allowsAnybody(section) && section.basicAuthCredentials === undefined
+    if (isExplained) reply.header('WWW-Authenticate', 'Bearer')
+    sendPage(reply.code(401), true, isExplained ? error.message : '').catch(
+      (failure: unknown) => void reply.send(failure)
+    )
   }
   for (const path of ['/ui/', '/ui/index.html'])
     app.get(path, { ...guarded, errorHandler }, (_request, reply) => sendPage(reply, false))
@@ -104,9 +111,10 @@ async function sendFile(request: FastifyRequest<FileRoute>, reply: FastifyReply,
 }
 
 /** @param needsToken - whether the page asks for a token, instead of using the credentials of the browser */
-async function sendPage(reply: FastifyReply, needsToken: boolean): Promise<FastifyReply> {
+async function sendPage(reply: FastifyReply, needsToken: boolean, why = ''): Promise<FastifyReply> {
   const { body } = await fileFor(reply, 'ui', 'index.html')
-  return reply.send(needsToken ? Buffer.from(body.toString().replace('<html', '<html data-needs-token')) : body)
+  const tag = (): string => `<html data-needs-token="${escapeXml(why)}"`
+  return reply.send(needsToken ? Buffer.from(body.toString().replace('<html', tag)) : body)
 }
 
 /** Looks up a file, and sets the response headers for it. */

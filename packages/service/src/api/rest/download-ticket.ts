@@ -54,6 +54,7 @@ type Credential = Uint8Array | string
 
 export class Tickets {
   readonly #parts: TicketComponents
+  readonly #ownSecret = randomBytes(KEY_BYTES)
   readonly #config: RestApiSection
 
   constructor(components: TicketComponents, config: RestApiSection) {
@@ -113,7 +114,9 @@ export class Tickets {
       const hasExpired = clusterClock.now() >= (record?.expireAtMs ?? Number.POSITIVE_INFINITY)
       return hasExpired || record?.upload !== undefined ? undefined : record?.hash
     }
-    if (user === undefined) return allowsAnybody(this.#config) ? '' : undefined
+    // In a cluster without a secret, anybody could otherwise derive the key of a local admin's ticket.
+    const anonymous = this.#parts.secret === undefined ? this.#ownSecret : ''
+    if (user === undefined) return allowsAnybody(this.#config) ? anonymous : undefined
     const passwords = this.#config.basicAuthCredentials ?? {}
     return (Object.hasOwn(passwords, user) && passwords[user]) || undefined
   }

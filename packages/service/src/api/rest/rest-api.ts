@@ -189,7 +189,7 @@ function register(
 
   if (parts.pins !== undefined) confirmReads(app, parts.pins, stopping)
 
-  if (config.ui) dashboardRoutes(app, parts)
+  if (config.ui) dashboardRoutes(app, parts, config)
   // Requests about the node itself, such as the stream of its log, use a separate `RouteServer`, so that they continue
   // when the node's role as a server or client ends.
   const nodeServer = new RouteServer(app, stopping, report)

@@ -53,7 +53,7 @@ export class PeerPolicy {
       return closeApis ? whenClosed : 'open'
     }
     const guarded = <T>(section: T, whenClosed: AnonymousAccess = 'closed'): T =>
-      section && { ...section, anonymousAccess: access(whenClosed) }
+      section && { ...section, anonymousAccess: access(whenClosed), adminGroup: config.cluster.adminGroup }
     const { restapi, ipfsproxy, pinsvcapi, consul, gateway } = config.api
     this.api = {
       ...config.api,

@@ -8,7 +8,8 @@
  */
 
 import { errorMessage } from '@quorate/base'
-import { ApiError, type ClientOptions, createClient } from '@quorate/client'
+import { readTokenFile } from '@quorate/base/token-file'
+import { ApiError, type ClientOptions, createClient, endpointFromMultiaddr } from '@quorate/client'
 import type { Environment, ServiceConfig } from '@quorate/config'
 import { loadIdentity } from './identity.ts'
 import { readLastStart, restApiOf } from './last-start.ts'
@@ -36,8 +37,10 @@ export async function findRunningPeer(
     if (api === undefined) continue
     // Some systems cannot connect to the wildcard address.
     const multiaddr = api.address.replace('/ip4/0.0.0.0/', '/ip4/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
+    const needsFile = !credentials.token && !credentials.basicAuth && !multiaddr.startsWith('/unix/')
+    const token = needsFile && readTokenFile(env, endpointFromMultiaddr(multiaddr).origin)
     // The certificate is not verified, because it is issued for the peer's public name, while this connection is local.
-    const options = { ...credentials, multiaddr, https: api.https, verifyCertificate: false }
+    const options = { ...credentials, ...(token && { token }), multiaddr, https: api.https, verifyCertificate: false }
     try {
       const { id } = await createClient(options).id({ signal: AbortSignal.timeout(ID_TIMEOUT_MS) })
       if (id === ownId) return options
