@@ -49,11 +49,10 @@ if [ ! -e "$folder/service.json" ] && [ ! -L "$folder/service.json" ]; then
   if [ "${IPFS_CLUSTER_CONSENSUS:-raft}" != raft ]; then
     printf '%s\n' "warning: IPFS_CLUSTER_CONSENSUS=$IPFS_CLUSTER_CONSENSUS is ignored: Quorate uses raft. New peers form one cluster only with --bootstrap-expect and --retry-join, or with --bootstrap" >&2
   fi
-  [ -n "$password" ] || [ "${QUORATE_REQUIRE_PASSWORD:-false}" = false ] || check-password.mjs new
+  [ -n "$password" ] || [ "${QUORATE_REQUIRE_PASSWORD:-false}" = false ] || check-password.mjs
   quorate-service init
 elif env | grep -q '^CLUSTER_[A-Z]*_BASICAUTHCREDENTIALS=.'; then
   store-passwords.mjs "$folder/service.json"
 fi
-[ -n "$password" ] || check-password.mjs warn "$folder/service.json"
 [ "${QUORATE_SUPERVISE:-false}" != true ] || exec supervise.sh "$folder" "$@"
 exec quorate-service "$@"

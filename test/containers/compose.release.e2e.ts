@@ -185,8 +185,9 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
     await bed.run(`docker tag ${IMAGES.current} quorate`)
     // With four copies, one is left when three of five servers are lost.
     await project.type(`printf 'CLUSTER_REPLICATIONFACTORMIN=2\\nCLUSTER_REPLICATIONFACTORMAX=4\\n' >> .env`)
+    // The load comes from outside of the containers, and has no password until a later step.
+    await project.type('echo CLUSTER_RESTAPI_ANONYMOUSROLE=admin >> .env')
     await planned(restartOneByOne)
-    assert.match(await project.type('docker compose logs peer0'), /the API has no password.*QUORATE_API_PASSWORD/)
     const images = await project.type(`docker inspect --format '{{.Image}}' $(docker compose ps --quiet)`)
     assert.equal(images, (await bed.run(`docker inspect --format '{{.Id}}' ${IMAGES.current}`)).repeat(3))
     const pins = await project.get<{ replication_factor_max: number }>('/allocations')
@@ -268,6 +269,7 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
   })
 
   await step('adds a password', async () => {
+    await project.type('sed -i s/ANONYMOUSROLE=admin/ANONYMOUSROLE=default/ .env')
     for (const command of section('The password').left) await project.type(command)
     await project.readPassword()
     await load.use(project.portsOf(FIRST_PEERS))

@@ -25,7 +25,8 @@ async function machine(t: TestContext) {
   script('usr/bin/quorate-service', read('debian/quorate-service'))
   for (const [path, line] of Object.entries({
     'usr/lib/quorate/bin/quorate-service': 'case $1 in init | join) mkdir /var/lib/quorate/.quorate ;; esac',
-    'usr/bin/getent': `[ -e '${root}/user' ]`,
+    'usr/bin/getent': `[ $1 = passwd ] && [ -e '${root}/user' ]`,
+    'usr/bin/addgroup': `for last; do :; done; echo $last > '${root}/group'`,
     'usr/bin/adduser': `: > '${root}/user'`,
     'usr/bin/install': 'for last; do :; done; if [ "$1" = -d ]; then mkdir -p "$last"; else : > "$last"; fi'
   }))
@@ -36,7 +37,10 @@ async function machine(t: TestContext) {
   return {
     home,
     run,
-    install: (...older: string[]) => assert.equal(run('postinst', 'configure', ...older).status, 0),
+    install(...older: string[]) {
+      assert.equal(run('postinst', 'configure', ...older).status, 0)
+      assert.equal(readFileSync(join(root, 'group'), 'utf8'), 'quorate-admin\n')
+    },
     /** @returns the exit code before the daemon would start, and whether there is a data folder */
     start: () => [run(firstStart).status, existsSync(join(home, '.quorate'))],
     unmount: () => renameSync(join(home, '.quorate'), join(root, 'disk')),

@@ -43,7 +43,7 @@ export function Owners() {
       introduction="An owner is a person or a program that sees only its own pins and names, and has limits."
       warning={
         openApis &&
-        `This peer accepts requests without a token in ${openApis}, so an owner can bypass its limits there or see the content of others. Create an admin token, set "anonymous_role": "none" in these sections, and restart the peer.`
+        `This peer accepts requests without a token in ${openApis}, so an owner can bypass its limits there or see the content of others. Remove "anonymous_role" from these sections, and restart the peer.`
       }
       list={(signal) => client.owners({ signal })}
       keyOf={({ name }) => name}

@@ -56,7 +56,7 @@ describe('access to an API', () => {
   it('follows the policy of the cluster while the API is open', async () => {
     let access: AnonymousAccess = 'starting'
     const tokens = memoryTokens()
-    const section = { anonymousRole: 'default', anonymousAccess: () => access } as const
+    const section = { anonymousRole: 'admin', anonymousAccess: () => access } as const
     await using server = await start(section, tokens)
     const { token } = await tokens.create({ name: 'a', role: 'read', expireAtMs: undefined })
     const callers = [{}, { headers: { 'X-Forwarded-For': '192.0.2.1' } }, bearer(token)]
@@ -84,7 +84,7 @@ describe('access to an API', () => {
     const created = await client.tokenCreate({ role: 'read', name: 'ci' })
     const reader = server.client({ token: created.token })
     assert.equal((await reader.id()).id, peerA)
-    // Without credentials everybody is admin here, and a token still has only its own role.
+    // Without credentials this process is an admin here, and a token still has only its own role.
     await assert.rejects(reader.tokenRevoke(created.id), { code: 'role-missing' })
     const listed = await collect(client.tokens())
     assert.deepEqual(

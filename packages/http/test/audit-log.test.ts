@@ -41,7 +41,7 @@ const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}`
 
 it('records requests whose caller has left', async (context) => {
   let begun = 0
-  await using api = await start(context, {}, () => new Promise(() => begun++))
+  await using api = await start(context, { anonymousRole: 'admin' }, () => new Promise(() => begun++))
   const url = `/tokens/${api.reader.id}`
   const request = `DELETE ${url} HTTP/1.1\r\nHost: localhost\r\n\r\n`
   const waiting = connect(api.server.port, '127.0.0.1')

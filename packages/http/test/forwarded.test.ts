@@ -63,7 +63,7 @@ for (const isTrusted of [true, false])
       const trustedProxies = [isTrusted ? '127.0.0.0/8' : '10.0.0.1']
       await using server = await ApiServer.start(
         {},
-        { trustedProxies, httpLogFile, allowedHosts: ['ipfs.example.org'] }
+        { anonymousRole: 'admin', trustedProxies, httpLogFile, allowedHosts: ['ipfs.example.org'] }
       )
       const pin = async (more: object) =>
         (await server.ask('POST', `/pins/${cidV0}`, { headers: { ...headers, ...more } })).status

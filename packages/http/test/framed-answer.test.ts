@@ -48,18 +48,21 @@ const asksForFrames = { headers: { Accept: framedAnswerType } }
 
 /** A peer whose list and whose file fail after their first part. */
 const startFailing = (after: Promise<void>) =>
-  ApiServer.start({
-    async *allocations() {
-      yield examplePin
-      await after
-      throw notReady()
+  ApiServer.start(
+    {
+      async *allocations() {
+        yield examplePin
+        await after
+        throw notReady()
+      },
+      async *cat() {
+        yield Buffer.from('con')
+        await after
+        throw notReady()
+      }
     },
-    async *cat() {
-      yield Buffer.from('con')
-      await after
-      throw notReady()
-    }
-  })
+    { anonymousRole: 'admin' }
+  )
 
 describe('framed answers', { concurrency: true }, () => {
   for (const [name, options] of Object.entries({ 'node:http': {}, fetch: { fetch } })) {
@@ -146,7 +149,10 @@ describe('framed answers', { concurrency: true }, () => {
 
   it('do not begin while the request body arrives, nor for callers that do not ask', async () => {
     const alive = gate()
-    await using server = await ApiServer.start({ info: () => alive.opened.then(() => examplePeer) })
+    await using server = await ApiServer.start(
+      { info: () => alive.opened.then(() => examplePeer) },
+      { anonymousRole: 'admin' }
+    )
     const headers = { ...asksForFrames.headers, 'Content-Type': 'application/x-ndjson', Via: '1.1 proxy' }
     const upload = request(`${server.baseUrl}/pins`, { method: 'POST', headers, agent: false })
     const uploaded = once(upload, 'response')

@@ -18,6 +18,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createClient } from '@quorate/client'
 import { createLibp2p } from 'libp2p'
 import { ApiServer, peerA } from '../../service/test/api/rest/api-server.ts'
+import { memoryTokens } from '../../service/test/api/rest/memory-tokens.ts'
 import { readCertificate } from '../src/certificate.ts'
 
 const run = promisify(execFile)
@@ -110,7 +111,15 @@ describe('an HTTP listener', () => {
     const id = peerIdFromPrivateKey(key).toString()
     const privateKey = Buffer.from(privateKeyToProtobuf(key)).toString('base64')
     const libp2pListenMultiaddress = ['/ip4/127.0.0.1/tcp/0']
-    await using server = await ApiServer.start({}, { libp2pListenMultiaddress, id, privateKey })
+    const tokens = memoryTokens()
+    const { token } = await tokens.create({ name: 'a', role: 'read', expireAtMs: undefined })
+    await using server = await ApiServer.start(
+      {},
+      { libp2pListenMultiaddress, id, privateKey },
+      undefined,
+      undefined,
+      tokens
+    )
     const address = server.api.addresses()[1]!
     assert.match(address, new RegExp(`/p2p/${id}$`))
 
@@ -127,7 +136,9 @@ describe('an HTTP listener', () => {
         for await (const chunk of stream) answer += Buffer.from(chunk.subarray()).toString()
         return answer
       }
-      const get = (path: string) => ask(`GET ${path} HTTP/1.1\r\nHost: ${id}\r\nConnection: close\r\n\r\n`)
+      const get = (path: string, bearer = token) =>
+        ask(`GET ${path} HTTP/1.1\r\nHost: ${id}\r\nAuthorization: Bearer ${bearer}\r\nConnection: close\r\n\r\n`)
+      assert.match(await get('/id', 'none'), /^HTTP\/1.1 401/)
       assert.match(await get('/id'), new RegExp(`^HTTP/1.1 200 OK[\\s\\S]*"id":"${peerA}"`))
       assert.match(await ask('nonsense\r\n\r\n'), /^HTTP\/1.1 400/)
       assert.match(await get(`/${'x'.repeat(100_000)}`), /^HTTP\/1.1 431/)

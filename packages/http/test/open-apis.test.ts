@@ -18,18 +18,19 @@ const everywhere = {
   CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS: '/ip4/0.0.0.0/tcp/8500'
 }
 
-it('names each API through which other machines can write, and the variables that close them', () => {
-  const warning = warningWith(everywhere)
-  assert.match(warning, /REST API.*proxy \(\/ip6\/::.*Pinning Service.*Consul/)
-  assert.match(warning, /`quorate-ctl --host \/ip4\/10\.0\.0\.1\/tcp\/9094 token create --role admin`/)
-  const closing = Object.fromEntries(warning.match(/CLUSTER_\w+=\w+/g)!.map((text) => text.split('=')))
-  assert.equal(warningWith({ ...everywhere, ...closing }), '')
+const opened = Object.fromEntries(
+  ['RESTAPI', 'IPFSPROXY', 'PINSVCAPI', 'CONSUL'].map((name) => [`CLUSTER_${name}_ANONYMOUSROLE`, 'admin'])
+)
+
+it('names each API that anonymous_role opens to other machines, and none by default', () => {
+  assert.match(warningWith({ ...everywhere, ...opened }), /REST API.*proxy \(\/ip6\/::.*Pinning Service.*Consul/)
+  assert.equal(warningWith({ ...everywhere, CLUSTER_RESTAPI_TRUSTEDPROXIES: '127.0.0.1' }), '')
 })
 
 it('warns behind a reverse proxy, and if a password is optional', () => {
-  assert.match(warningWith({ CLUSTER_RESTAPI_TRUSTEDPROXIES: '127.0.0.1' }), /REST API \(behind a reverse proxy\)/)
+  const proxied = { ...opened, CLUSTER_RESTAPI_TRUSTEDPROXIES: '127.0.0.1' }
+  assert.match(warningWith(proxied), /REST API \(behind a reverse proxy\)/)
   const withPassword = { ...everywhere, CLUSTER_RESTAPI_BASICAUTHCREDENTIALS: 'ada:secret' }
-  assert.doesNotMatch(warningWith(withPassword), /REST API/)
   assert.doesNotMatch(warningWith({ ...withPassword, CLUSTER_RESTAPI_ANONYMOUSROLE: 'read' }), /REST API/)
   assert.match(warningWith({ ...withPassword, CLUSTER_RESTAPI_ANONYMOUSROLE: 'pin' }), /REST API/)
 })
@@ -37,7 +38,7 @@ it('warns behind a reverse proxy, and if a password is optional', () => {
 it('is silent about loopback, Unix sockets and the gateway', () => {
   const local = '/ip6/::1/tcp/1,/dns4/localhost/tcp/2,/unix/run/api.sock'
   const gateway = { CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '/ip4/0.0.0.0/tcp/8080' }
-  assert.equal(warningWith({ ...gateway, CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: local }), '')
+  assert.equal(warningWith({ ...gateway, ...opened, CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: local }), '')
 })
 
 it('refuses a trusted proxy that is no address, and names it', () => {

@@ -123,6 +123,7 @@ describe('an upload in parts', () => {
   }, async () => {
     await using traefik = await startSlowTraefik(folder, peers[0]!.api)
     await peers[0]!.client.names.create('slow')
+    const { token } = await peers[0]!.client.tokenCreate({ role: 'admin' })
     const commands = [
       (top: string) => ['add', '-rQ', '--cid-version=1', top],
       (top: string) => ['sync', '-q', '--cid-version=1', top, '/slow'],
@@ -132,7 +133,7 @@ describe('an upload in parts', () => {
     const passes = commands.map(async (words) => {
       const top = fs.mkdtempSync(join(folder, 'slow-'))
       fs.writeFileSync(join(top, 'large'), randomBytes(1_500_000))
-      const { code, stdout, stderr } = await ctlAt(traefik.url, ...words(top))
+      const { code, stdout, stderr } = await ctlAt(traefik.url, '--token', token, ...words(top))
       assert.equal(code, 0, stdout + stderr)
       const stored = await (await fetch(`${peers[1]!.api}/ipfs/${stdout.trim()}/large`)).bytes()
       assert.ok(fs.readFileSync(join(top, 'large')).equals(stored), stdout)

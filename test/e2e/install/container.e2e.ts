@@ -98,12 +98,11 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     await Promise.all(peers.slice(1).map((peer) => start(peer).ready()))
     assert.doesNotMatch(first.host.daemon.log, /no password|without a password/)
     assert.equal(await statuses(first), '401 401 401 ')
-    assert.equal(await statuses(second), '200 200 200 ')
+    assert.equal(await statuses(second), '401 401 200 ')
 
     // One existing volume gets the password, and the other starts without it while no peer runs.
     second.host.env.QUORATE_API_PASSWORD = password
     await restartWithOtherAddresses(bed, peers)
-    assert.match(third.host.daemon.log, /warning: the API has no password.*QUORATE_API_PASSWORD=.*>> \.env/)
     for (const peer of [first, second]) {
       assert.equal(await statuses(peer), '401 401 401 ')
       assert.equal(await statuses(peer, `--user admin:${password}`), '200 200 200 ')

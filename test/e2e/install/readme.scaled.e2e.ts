@@ -243,7 +243,7 @@ describe('the commands of the README', () => {
 
   it('are all run, here or on three machines, except `npm test` and those of the Debian package', () => {
     const fromOneFile = new Section('docs/install/programs.md', 'From one file')
-    for (const line of ['npm run release', 'sudo apt', 'sudo systemctl'])
+    for (const line of ['npm run release', 'sudo apt', 'sudo systemctl', 'sudo usermod'])
       assert.equal(readme.take(line), fromOneFile.take(line))
     readme.take('npm test')
     const { left } = new Section('README.md', 'Three machines in five minutes')

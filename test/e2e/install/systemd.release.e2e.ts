@@ -43,6 +43,8 @@ describe('the Debian package under systemd', { skip }, () => {
     const readme = new Section('README.md')
     await type(readme.take('sudo apt install'))
     await type(readme.take('sudo systemctl enable'))
+    await assert.rejects(type('quorate-ctl id'), /usermod -aG quorate-admin/)
+    await type(readme.take('sudo usermod'))
     assert.equal(await property('ActiveState'), 'active')
     assert.equal(await type('echo text > file && quorate-ctl cat "$(quorate-ctl add --quieter file)"'), 'text\n')
     assert.equal(await property('OOMPolicy'), 'continue')

@@ -16,13 +16,12 @@ it('leads from a new cluster to the first upload of another person', { skip: ski
   await server.run(steps.take('quorate-service init'))
   const open = await server.start(daemon()).ready()
   server.env.QUORATE_TOKEN = await server.run(`${steps.take('export QUORATE_TOKEN')}; printf %s "$QUORATE_TOKEN"`)
-  assert.match((await server.attempt('quorate-ctl owner create early')).stderr, /without a token in api\.restapi, /)
+  assert.equal((await server.attempt('quorate-ctl owner create early')).stderr, '')
   const { stdout: findings } = await server.attempt('quorate-ctl doctor')
-  assert.match(findings, /warning access .*api\.pinsvcapi/)
+  assert.doesNotMatch(findings, /without a token/)
   assert.match(findings, /warning access .*serves content at 127\.0\.0\.1, .* the same host name/)
   await open.stop()
 
-  await server.run(steps.take('quorate-service config set --close-apis'))
   await server.run(steps.take('quorate-service config set api.'))
   const env = {
     CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/${server.address}/tcp/9094`,

@@ -1,4 +1,4 @@
-/** What the HTTP APIs of a host offer to other machines, and what the catalog and the warnings say about it. */
+/** What the HTTP APIs of a host offer to other machines, and what the catalog says about it. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -6,7 +6,7 @@ import { eventually } from '../support/cluster-check.ts'
 import { secret } from '../support/daemon.ts'
 import { Bed, skipWithoutHosts } from '../support/hosts.ts'
 
-it('an open API is listed, found by name and warned of, until the advice closes it', {
+it('an API on the network is listed and found by name, and other machines need a token for it', {
   skip: skipWithoutHosts
 }, async (context) => {
   const bed = await Bed.of(context)
@@ -33,20 +33,33 @@ it('an open API is listed, found by name and warned of, until the advice closes 
   })
 
   const statusAs = async (host: string): Promise<number> =>
-    (await shut.http(`http://${open.address}:9094/version`, ['-H', `Host: ${host}:9094`])).status
+    (await open.http(`http://${open.address}:9094/version`, ['-H', `Host: ${host}:9094`])).status
   const names = ['api.service.quorate', 'quorate.default.svc', 'api.service.quorate.example']
   assert.deepEqual(await Promise.all(names.map(statusAs)), [200, 200, 403])
 
-  const warning = /other machines can write without a password.*/
-  assert.doesNotMatch(shut.daemon.log, warning)
-  assert.match((await open.attempt('quorate-ctl doctor')).stdout, /^warning access +open: other machines can write/m)
-  const advice = warning.exec(open.daemon.log)?.[0] ?? ''
-  const token = (await open.run(/`(.*?)`/.exec(advice)![1]!)).trim()
+  for (const path of ['9094/ipfs/gc', '9095/api/v0/repo/gc', '9097/pins', '8500/v1/agent/reload']) {
+    const { status, body } = await shut.http(`http://${open.address}:${path}`, ['-X', 'POST'])
+    assert.deepEqual([status, /another machine.*needs an access token/.test(body)], [401, true], path)
+  }
+  const [cid] = /Qm\w+/.exec(await open.run('echo public > file && quorate-ctl add file'))!
+  const statuses = {
+    [`8080/ipfs/${cid}`]: 200,
+    '9094/health': 204,
+    '8500/v1/catalog/nodes': 200,
+    '8500/v1/health/service/quorate-api': 200,
+    '8500/v1/operator/raft/configuration': 401,
+    '8500/v1/agent/monitor': 401,
+    '9094/allocations': 401,
+    '9097/pins': 401,
+    [`9094/ipfs/${cid}`]: 401
+  }
+  for (const [path, status] of Object.entries(statuses))
+    assert.equal((await shut.http(`http://${open.address}:${path}`)).status, status, path)
+  const token = (await open.run('quorate-ctl token create --role admin')).trim()
+  await shut.run(`quorate-ctl --host http://${open.address}:9094 --token ${token} pin ls`)
+
   await open.daemon.stop()
-  await open.start(`env ${advice.match(/CLUSTER_\S+/g)!.join(' ')} CLUSTER_RESTAPI_RATELIMIT=1 ${agent}`).ready()
-  assert.doesNotMatch(open.daemon.log, warning)
-  for (const path of ['9094/ipfs/gc', '9095/api/v0/repo/gc', '9097/pins', '8500/v1/agent/reload'])
-    assert.equal((await shut.http(`http://${open.address}:${path}`, ['-X', 'POST'])).status, 401, path)
+  await open.start(`env CLUSTER_RESTAPI_RATELIMIT=1 ${agent}`).ready()
   // It sends more requests than the limit allows, and waits.
   const doctor = await open.attempt(`quorate-ctl --debug --token ${token} doctor`)
   assert.match(doctor.stderr, /: 429$/m)

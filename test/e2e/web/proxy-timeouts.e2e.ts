@@ -60,23 +60,26 @@ describe('behind a proxy with a short timeout', { concurrency: true }, () => {
   ] as const)
     it(`documents, lists, uploads, files and errors outlast the timeout of ${name}`, { skip }, async (t) => {
       const { opened: isLate, open } = gate()
-      await using server = await ApiServer.start({
-        info: () => isLate.then(() => examplePeer),
-        peerRemove: () => isLate,
-        unpinPath: () => isLate.then(() => Promise.reject(new ApiError('pin-not-found', 'it is not pinned'))),
-        async *allocations() {
-          yield examplePin
-          yield await isLate.then(() => examplePin)
+      await using server = await ApiServer.start(
+        {
+          info: () => isLate.then(() => examplePeer),
+          peerRemove: () => isLate,
+          unpinPath: () => isLate.then(() => Promise.reject(new ApiError('pin-not-found', 'it is not pinned'))),
+          async *allocations() {
+            yield examplePin
+            yield await isLate.then(() => examplePin)
+          },
+          async *pinMany(lines) {
+            const all = (await collect(lines)).flat()
+            yield await isLate.then(() => all.map(({ line }) => ({ line, cid: cidV1, error: '' })))
+          },
+          async *cat() {
+            yield Buffer.from('con')
+            yield await isLate.then(() => Buffer.from('tent'))
+          }
         },
-        async *pinMany(lines) {
-          const all = (await collect(lines)).flat()
-          yield await isLate.then(() => all.map(({ line }) => ({ line, cid: cidV1, error: '' })))
-        },
-        async *cat() {
-          yield Buffer.from('con')
-          yield await isLate.then(() => Buffer.from('tent'))
-        }
-      })
+        { anonymousRole: 'admin' }
+      )
       await using folder = await mkdtempDisposable(join(tmpdir(), 'quorate-proxy-'))
       const port = await freePort()
       t.after(await start(folder.path, port, server.baseUrl))

@@ -69,6 +69,7 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
       CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
       CLUSTER_GATEWAY_ANONYMOUSROLE: 'none',
       CLUSTER_KEEPREMOVED: '1h',
+      CLUSTER_IPFSPROXY_ANONYMOUSROLE: 'admin',
       CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
     })
     browser = await openBrowser(chromium!)

@@ -62,12 +62,15 @@ describe('a list', () => {
   })
 
   it('that fails breaks off for a proxy, unless the proxy passes on trailers', async () => {
-    await using server = await ApiServer.start({
-      statusAll: async function* () {
-        yield [exampleStatus]
-        throw new Error('late')
-      }
-    })
+    await using server = await ApiServer.start(
+      {
+        statusAll: async function* () {
+          yield [exampleStatus]
+          throw new Error('late')
+        }
+      },
+      { anonymousRole: 'admin' }
+    )
     const headers = { 'X-Forwarded-For': '203.0.113.1' }
     await assert.rejects(server.ask('GET', '/pins', { headers }), { code: 'ECONNRESET' })
     const { trailers } = await server.ask('GET', '/pins', { headers: { ...headers, TE: 'trailers' } })
