@@ -33,6 +33,8 @@ describe('the REST API of a peer', () => {
   before(async () => {
     daemons = await initPeers(1, {
       env: {
+        // Generated requests must reach their routes, even those whose caller closes its socket at once.
+        CLUSTER_RESTAPI_ANONYMOUSROLE: 'admin',
         CLUSTER_RESTAPI_READHEADERTIMEOUT: '1s',
         CLUSTER_RESTAPI_IDLETIMEOUT: '3s',
         CLUSTER_EMBEDDED_IPFSREQUESTTIMEOUT: '300ms'

@@ -145,7 +145,8 @@ export class NemesisCluster {
     const network = init.network ? await PeerNetwork.create(init.count) : undefined
     const cluster = new NemesisCluster(peers, network, folder)
     try {
-      const env = { CLUSTER_SECRET: secret() }
+      // With a network, the workload calls the peers from another namespace.
+      const env = { CLUSTER_SECRET: secret(), ...(network && { CLUSTER_RESTAPI_ANONYMOUSROLE: 'admin' }) }
       for (let at = 0; at < init.count; at++) {
         const disk = init.disks ? await SmallDisk.mount(join(folder, `${at + 1}`)) : undefined
         const daemon = await Daemon.init({
