@@ -208,13 +208,14 @@ describe('a version and a pin of the operators', () => {
   })
 
   it('give sharded content the copies that a version names, and by default those that it has', async (t) => {
-    const { addSharded, versions, list, sweep, publish } = await openWithSeries(t)
+    const { addSharded, pins, versions, list, sweep, publish } = await openWithSeries(t)
     const copies = (count: number) => ({ replicationFactorMin: count, replicationFactorMax: count })
     const ofShards = async () =>
       (await list()).flatMap((pin) => (pin.type === 'shard-pin' ? pin.replicationFactorMin : []))
     const root = await addSharded(fileOf(6), copies(2))
     await publish(root)
-    await addSharded(fileOf(6), copies(1))
+    const stated = ['replicationFactorMin', 'replicationFactorMax'] as const
+    await pins.pin(root, { ...defaultPinOptions, ...copies(1) }, { stated })
     assert.deepEqual(await ofShards(), [2, 2])
     await versions.stage('blog', root, { ...defaultPinOptions, ...copies(3) })
     assert.deepEqual(await ofShards(), [3, 3])

@@ -211,15 +211,18 @@ describe('many pins', () => {
     assert.equal((await state.get(B))?.name, 'second')
   })
 
-  it('are refused one by one, and warn only the operators of a weaker claim', async (t) => {
+  it('are refused one by one, and warn of an option of an upload that the pin overrules', async (t) => {
     const { apply, pins, stored } = await openWrites(t)
     const warned: unknown[] = []
     const warn = (_text: string, cid?: string) => void warned.push(cid)
     await apply(claim(A), claim(A, {}, 'mirror:x'), claim(D))
     const weaker = request(A, { expireAtMs: LATER_MS })
     await pins.pinMany([weaker], { claimant: 'mirror:x', warn })
-    const refusals = await pins.pinMany([request(B, { origins: ['no address'] }), weaker, request(C)], { warn })
-    await pins.pin(D, options(), { warn })
+    const refusals = await pins.pinMany([request(B, { origins: ['no address'] }), weaker, request(C)], {
+      warn,
+      upload: 'keep-name'
+    })
+    await pins.pin(D, weaker.options, { warn, upload: 'keep-name' })
     assert.deepEqual(
       [refusals.map(Boolean), warned, await stored(B, C)],
       [
