@@ -47,7 +47,7 @@ describe('another account', { skip: process.getuid?.() !== 0 && 'only root can r
     const cases = [
       [{ adminGroup }, /^20[04]/],
       [{ adminGroup: 'root' }, /^401/],
-      [{ adminGroup, anonymousAccess: () => 'closed' }, /^401/],
+      [{ adminGroup, anonymousAccess: () => 'closed' as const }, /^401/],
       [{ adminGroup, basicAuthCredentials: { a: 'b' } }, /^401/],
       [{ anonymousRole: 'admin' }, /^20[04]/],
       [{ anonymousRole: 'read' }, /^403/]

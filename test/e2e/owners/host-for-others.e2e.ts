@@ -11,10 +11,10 @@ it('leads from a new cluster to the first upload of another person', { skip: ski
   const server = await bed.host('server', { lan: '192.168.1.10/24' })
   const alice = await bed.host('alice', { lan: '192.168.1.20/24' })
   const steps = new Section('docs/start/host-for-others.md')
-  const daemon = (): string => steps.take('quorate-service daemon').replace(' &', '')
+  const daemon = steps.take('quorate-service daemon').replace(' &', '')
 
   await server.run(steps.take('quorate-service init'))
-  const open = await server.start(daemon()).ready()
+  const open = await server.start(daemon).ready()
   server.env.QUORATE_TOKEN = await server.run(`${steps.take('export QUORATE_TOKEN')}; printf %s "$QUORATE_TOKEN"`)
   assert.equal((await server.attempt('quorate-ctl owner create early')).stderr, '')
   const { stdout: findings } = await server.attempt('quorate-ctl doctor')
@@ -27,7 +27,7 @@ it('leads from a new cluster to the first upload of another person', { skip: ski
     CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/${server.address}/tcp/9094`,
     CLUSTER_METRICS_ENABLESTATS: 'true'
   }
-  await server.start(daemon(), { env }).ready()
+  await server.start(daemon, { env }).ready()
   const api = `http://${server.address}:9094`
   server.env.QUORATE_HOST = api
   const created = await server.attempt(steps.take('quorate-ctl owner create'))

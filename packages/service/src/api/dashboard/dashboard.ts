@@ -63,8 +63,8 @@ export function dashboardRoutes(
   app.get('/ui', open, (_request, reply) => reply.code(307).header('Location', 'ui/').send())
   const errorHandler = (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
     if (!(error instanceof UnauthorizedError)) throw error
-    // The browser shows this sign-in page if the user cancels the password prompt. If other callers need no credentials,
-    // there is no prompt, and the page says why this caller does.
+    // The browser shows this sign-in page if the user cancels the password prompt. If other callers need no
+    // credentials, there is no prompt, and the page says why this caller does.
     const isExplained = allowsAnybody(section) && section.basicAuthCredentials === undefined
     if (isExplained) reply.header('WWW-Authenticate', 'Bearer')
     sendPage(reply.code(401), true, isExplained ? error.message : '').catch(
