@@ -73,10 +73,12 @@ describe('a restore into a running cluster', () => {
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 1000 })
     await server.publish(d, 3)
     assert.deepEqual(await restore(server), [`blog has no room for more versions, so these stay ordinary pins: ${a}`])
+    // The name remembers its removed versions, so no number is used twice, and the ordinary pin brings one back.
     assert.deepEqual(await listed(server), [
-      [1, d],
+      [4, d],
       [3, c],
-      [2, b]
+      [2, b],
+      [1, a]
     ])
     assert.deepEqual(await server.pinned(), [a, b, c, d])
   })
