@@ -50,12 +50,16 @@ async function requestOnce(probe: HttpProbe, signal: AbortSignal): Promise<Probe
 }
 
 function redirected(probe: HttpProbe, url: URL, statusCode: number): HttpProbe {
+  const from = new URL(probe.url)
+  // The configured headers may contain credentials, so they are not sent to a different host.
+  const { headers, serverName } = url.hostname === from.hostname ? probe : { headers: {}, serverName: '' }
   return {
     ...probe,
     url: url.href,
     ...(statusCode < 307 && probe.method !== 'HEAD' && { method: 'GET', body: '' }),
-    // The configured headers may contain credentials, so they are not sent to a different host.
-    ...(url.hostname !== new URL(probe.url).hostname && { headers: {}, serverName: '' })
+    ...(serverName !== undefined && { serverName }),
+    // The service may point at an API of this peer, which would take a request without `Via` for one of its own user.
+    headers: url.origin === from.origin ? headers : { ...headers, Via: ['1.1 quorate'] }
   }
 }
 

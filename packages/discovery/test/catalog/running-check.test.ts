@@ -37,6 +37,23 @@ it('the first result sets the status, which then changes only after so many resu
   )
 })
 
+it('an HTTP check that is redirected to another server marks its request as forwarded', async (context) => {
+  const vias: unknown[] = []
+  const answer: RequestListener = (request, response) => {
+    vias.push(request.headers.via)
+    response.end()
+  }
+  const other = await checkOf(context, answer, {})
+  const Location = other.probe.url
+  const redirect: RequestListener = (request, response) => {
+    vias.push(request.headers.via)
+    response.writeHead(307, { Location: request.url === '/' ? '/health' : Location }).end()
+  }
+  const { probe } = await checkOf(context, redirect, { method: 'PUT' })
+  assert.equal((await runProbe(probe, context.signal)).status, 'passing')
+  assert.deepEqual(vias, [undefined, undefined, '1.1 quorate'])
+})
+
 it('an HTTP check sends its method, headers and body, and follows redirects unless told not to', async (context) => {
   const seen: string[] = []
   const answer: RequestListener = (request, response) => {
