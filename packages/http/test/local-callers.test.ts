@@ -1,12 +1,13 @@
 /** Who is an admin without credentials, tested with the REST API and with real accounts. */
 
 import assert from 'node:assert/strict'
-import { execFile, execFileSync } from 'node:child_process'
-import { once } from 'node:events'
-import { chmod, mkdtempDisposable, readdir, readFile, stat } from 'node:fs/promises'
+import { execFile, execFileSync, spawn } from 'node:child_process'
+import { on, once } from 'node:events'
+import { chmod, mkdtempDisposable, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { describe, it } from 'node:test'
 import { promisify } from 'node:util'
 import { createClient } from '@quorate/client'
@@ -56,6 +57,36 @@ describe('another account', { skip: process.getuid?.() !== 0 && 'only root can r
       await using server = await start(config)
       assert.match(await curl(NOBODY, `${server.baseUrl}/tokens`), status, JSON.stringify(config))
     }
+  })
+
+  it('is admitted on a connection that was refused, once the group lists it', async (t) => {
+    await using folder = await mkdtempDisposable(join(tmpdir(), 'quorate-getent-'))
+    const listMembers = (members: string): Promise<void> => {
+      const script = `[ $1 = group ] && echo late:x:64999:${members} || echo joiner:x:${NOBODY}:1::/:/bin/false`
+      return writeFile(join(folder.path, 'getent'), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+    }
+    await listMembers('')
+    const { PATH } = process.env
+    process.env.PATH = `${folder.path}:${PATH}`
+    t.after(() => Object.assign(process.env, { PATH }))
+    await using server = await start({ adminGroup: 'late' })
+    const relay = `process.stdin.pipe(net.connect(${server.port}, '127.0.0.1')).pipe(process.stdout)`
+    using caller = spawn(process.execPath, ['-e', `process.setuid(${NOBODY}); ${relay}`], { cwd: '/' })
+    const answers = on(createInterface(caller.stdout), 'line', { close: ['close'] })
+    const status = async (): Promise<string | undefined> => {
+      caller.stdin.write('GET /id HTTP/1.1\r\nHost: localhost\r\n\r\n')
+      for (let line = await answers.next(); !line.done; line = await answers.next()) {
+        const [, code] = /HTTP\/1\.1 (\d+)/.exec(line.value[0]) ?? []
+        if (code !== undefined) return code
+      }
+      return undefined
+    }
+    assert.equal(await status(), '401')
+    await listMembers('joiner')
+    // The members of a group are kept for ten seconds, unless /etc/group changes.
+    const now = performance.now.bind(performance)
+    t.mock.method(performance, 'now', () => now() + 10_000)
+    assert.equal(await status(), '200')
   })
 
   it('is told from root at every kind of loopback address', async () => {

@@ -39,7 +39,8 @@ export class LocalCallers {
   }
 
   /**
-   * Judges the caller of a request. Only the first request of a connection waits for a look-up.
+   * Judges the caller of a request. Only the first request of an admin's connection waits for a look-up. A refusal is
+   * not remembered, so that a browser with an open connection is admitted as soon as its user has joined the group.
    *
    * @param socketFile - the Unix socket through which the request came
    */
@@ -51,7 +52,8 @@ export class LocalCallers {
     if (socketFile === undefined && !isWithinMachine(socket)) return REMOTE
     const verdict = (socketFile === undefined ? this.#judgeAccount(socket) : this.#judgeFile(socketFile)).then(
       (found) => {
-        this.#verdicts.set(socket, found)
+        if (found === true) this.#verdicts.set(socket, found)
+        else this.#verdicts.delete(socket)
         return found
       },
       (error: unknown) => {
