@@ -11,7 +11,7 @@ import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { type ConfigFile, placeOf } from '../files/config-files.ts'
 import { mergeDocuments } from '../files/merge.ts'
 import { writtenAt } from '../keys.ts'
-import { show, unknownKey } from '../parse.ts'
+import { isSafeguard, missedSafeguard, show, similarName, unknownKey } from '../parse.ts'
 import { ignoredPlaces, type SectionSpec, sections } from '../schema.ts'
 import {
   addressKeys,
@@ -147,6 +147,11 @@ function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' |
     return undefined
   }
   for (const [key, entry] of entries) {
+    const meant = meantSafeguard(key, entry.value)
+    if (meant !== undefined) {
+      refusals.set(key, missedSafeguard(entry.origin, meant))
+      continue
+    }
     const reason = take(key, entry)
     const shown = /token|encrypt$/.test(key) ? 'the value (not shown)' : show(entry.value)
     if (reason !== undefined) refusals.set(key, { path: entry.origin, value: shown, reason })
@@ -162,6 +167,25 @@ function refusalOf(key: string, value: JsonValue, isAclOff: boolean): string | u
   if (isTurnedOff(key, value)) return undefined
   if (BLOCKS.has(key)) return 'it must be a block'
   return isAclOff && key.startsWith('acl') ? undefined : ruleFor(refusedKeys, key)?.advice
+}
+
+/** Consul's keys without which a node would be more open than the operator has meant. */
+const PROTECTING_KEYS = [
+  ...['encrypt', 'bind_addr', 'client_addr', ...addressKeys, 'verify_incoming', 'verify_outgoing'],
+  ...refusedKeys.flatMap(({ keys }) => keys).filter((key) => !key.includes('*'))
+]
+
+/**
+ * Returns the protecting key that an unknown key was probably meant as. That is one of Consul's, or one of Quorate's own
+ * that stands outside of its section, or in a section with a misspelt name.
+ */
+function meantSafeguard(key: string, value: JsonValue): string | undefined {
+  const supported = [...optionKeys.keys(), ...addressKeys]
+  const isKnown = supported.includes(key) || (ruleFor(ignoredKeys, key) ?? ruleFor(refusedKeys, key)) !== undefined
+  if (isKnown || isTurnedOff(key, value)) return undefined
+  const meant = similarName(key, [...supported, ...PROTECTING_KEYS])
+  if (meant !== undefined) return PROTECTING_KEYS.includes(meant) ? meant : undefined
+  return key.split('.').find(isSafeguard)
 }
 
 /** Adds a warning that a key is ignored. All ignored keys of one block share a single warning. */

@@ -161,6 +161,22 @@ describe('a key that Quorate lacks', () => {
     }
   })
 
+  it('is refused without its value if it looks like a key that protects the node', async (context) => {
+    for (const [text, meant] of [
+      ['encrpyt = "hidden"', 'encrypt'],
+      ['bind_adr = "hidden"', 'bind_addr'],
+      ['acls { enabled = true }', 'acl.enabled'],
+      ['clustr { secret = "hidden" }', 'secret'],
+      ['network = "private"', 'network']
+    ] as const) {
+      const { settings } = await setUp(context, { 'a.hcl': text })
+      await assert.rejects(settings(), ({ message }: Error) => {
+        assert.match(message, new RegExp(`spelling and the place of ${meant}`))
+        return !message.includes('hidden')
+      })
+    }
+  })
+
   it('causes one warning if it is harmless, turned off or misspelled', async (context) => {
     const { settings, load } = await setUp(context, {
       'a.hcl': 'acl { enabled = true, default_policy = "deny" }\ntelemetry { a = 1, b = 2 }\nsever = true',
