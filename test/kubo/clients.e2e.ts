@@ -65,6 +65,20 @@ describe('kubo-rpc-client', () => {
     await assert.rejects(client.files.stat('/js'), { message: 'file does not exist' })
   })
 
+  it('pins privately what add puts into a private tree, and withdraws no public pin', async () => {
+    // The client declares `URLSearchParams`, but reads the parameters from a plain object.
+    const searchParams = { 'to-files': '/' } as unknown as URLSearchParams
+    const addToFiles = async (content: string, path: string): Promise<string> =>
+      String((await client.add({ path, content }, { searchParams })).cid)
+    const privacyOf = async (cid: string) => (await daemon!.client.allocation(cid)).pin.private === true
+    await client.add('published before')
+    assert.equal(await privacyOf(await addToFiles('published before', 'old')), false)
+    const cid = await addToFiles('for the tree', 'new')
+    assert.equal(await privacyOf(cid), true)
+    assert.equal(String((await client.files.stat('/new')).cid), cid)
+    await client.files.rm(['/old', '/new'])
+  })
+
   it('publishes under a new key and under self', async () => {
     await client.key.gen('site', { type: 'ed25519' })
     for (const key of ['site', 'self']) {

@@ -50,14 +50,25 @@ export async function* addToFiles(
   const destination = treePath(valuesOf(request, 'to-files')[0] || '/')
   const other = options.onlyHash ? 'only-hash' : options.wrapWithDirectory ? 'wrap-with-directory' : undefined
   if (other !== undefined) throw new BadRequestError(`${other} and to-files options are not compatible`)
+  const top: TopEntry[] = []
   if (kubo === undefined) {
+    // The pin of an upload publishes it. So in a private tree the pin is made afterwards, like that of a snapshot: it is
+    // private, unless the content is public already.
+    const pinsLater = !options.noPin && !(await peer.files.state({ signal })).isPublic
+    const editsFor = (entries: readonly TopEntry[]) => {
+      for (const entry of entries) top.push(entry)
+      return placesOf(destination, entries)
+    }
     try {
-      return yield* peer.files.add(files, options, (top) => placesOf(destination, top), { signal, warn })
+      yield* peer.files.add(files, { ...options, noPin: options.noPin || pinsLater }, editsFor, { signal, warn })
     } catch (error) {
       throw reworded(error, placing('to-files', quoted(destination)))
     }
+    const merge = options.name === '' ? 'keep-name' : 'rename'
+    for (const { cid } of pinsLater ? top : [])
+      await peer.pins.pin(cid, { ...options, mode: 'recursive', pinUpdate: undefined }, { signal, upload: merge })
+    return
   }
-  const top: TopEntry[] = []
   for await (const output of peer.content.add(files, options, { signal, warn })) {
     if (output.cid !== undefined && !output.name.includes('/')) top.push({ name: output.name, cid: output.cid })
     yield output
