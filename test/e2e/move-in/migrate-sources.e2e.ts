@@ -61,11 +61,12 @@ describe('a migration into a private cluster', () => {
     const denied = await migrate(['kubo', api], { KUBO_API_AUTH: `${SECRET}!` })
     assert.equal(denied.code, 1)
     assert.match(denied.stderr, /^(?!.*of-kubo).*denies access to pin\/ls.*KUBO_API_AUTH/)
-    const plan = await migrate(['kubo', api, '--dry-run'], env)
+    const skips = ['--skip-files', '--skip-names']
+    const plan = await migrate(['kubo', api, '--dry-run', ...skips], env)
     assert.match(plan.stdout, /4 are new.*\n +1 are pinned in the cluster and lack copies.*MFS/s, plan.stderr)
     assert.deepEqual([plan.code, (await pinsOf()).size], [0, 1])
 
-    const first = await migrate(['kubo', api, '--yes', '--wait', '60s'], env)
+    const first = await migrate(['kubo', api, '--yes', '--wait', '60s', ...skips], env)
     assert.equal(first.code, 2, first.stdout + first.stderr)
     assert.match(
       first.stdout,
@@ -79,9 +80,17 @@ describe('a migration into a private cluster', () => {
     assert.deepEqual([pins.get(known), pins.has(damaged)], [ours, false])
 
     await kubo.ipfs('--api-auth=of-owner', 'block', 'put', join(kubo.folder, 'damaged', 'file'))
-    const second = await migrate(['kubo', `http://127.0.0.1:${api.split('/').at(-1)}`, '--yes'], env)
+    const second = await migrate(
+      ['kubo', `http://127.0.0.1:${api.split('/').at(-1)}`, '--yes', '--private', ...skips],
+      env
+    )
     assert.match(second.stdout, /1 are new.*4 are complete.*Done: the cluster has all 5/s, second.stderr)
     assert.deepEqual([second.code, (await pinsOf()).get(whole)], [0, pins.get(whole)])
+
+    assert.equal((await pinsOf()).get(damaged)?.private, true)
+    const unchecked = await migrate(['kubo', api], env)
+    assert.match(unchecked.stdout, /whether it has mutable files.*whether it has IPNS keys/s, unchecked.stderr)
+    assert.equal(unchecked.code, 2)
 
     await kubo.ipfs('--api-auth=of-owner', 'files', 'mkdir', '/notes')
     await kubo.ipfs('--api-auth=of-owner', 'key', 'gen', 'site')

@@ -24,6 +24,8 @@ const withCopyOptions = (command: Argv): Argv =>
       ...text('stop waiting for content when no pin has become complete for this time'),
       default: '2m'
     })
+    .option('private', flag('keep the new pins from strangers'))
+    .option('public', flag('publish the new pins, even if the source may be private'))
     .options(planOptions)
     .epilog(
       'The cluster must run. Its access token is read from $QUORATE_TOKEN, or a user and password from $CLUSTER_CREDENTIALS.'

@@ -63,6 +63,7 @@ async function readSecret(parsed: Parsed, option: string, variable = ''): Promis
 
 async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promise<number> {
   const waitMs = readWait(last(parsed.wait)!)
+  if (parsed.private === true && parsed.public === true) throw new UsageError('cannot use both --private and --public')
   const token = io.env.QUORATE_TOKEN?.trim()
   const password = io.env.QUORATE_API_PASSWORD
   const basicAuth = io.env.CLUSTER_CREDENTIALS?.trim() || (password && `admin:${password}`)
@@ -73,6 +74,7 @@ async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promis
   try {
     const outcome = await copyPins(source, client, {
       dryRun: parsed['dry-run'] === true,
+      isPrivate: parsed.private === true || (parsed.public === true ? false : undefined),
       waitMs,
       confirm: async () =>
         parsed.yes === true || parsed.force === true || (await questions.confirm('The source keeps its pins.')),

@@ -10,7 +10,7 @@
 import { setMaxListeners } from 'node:events'
 import { Backoff, errorMessage, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
-import type { PinSource, SourcePin } from './pin-source.ts'
+import { type PinSource, SourceError, type SourcePin } from './pin-source.ts'
 import { Spool } from './spool.ts'
 import { TargetCluster } from './target-cluster.ts'
 
@@ -21,6 +21,8 @@ const LONGEST_PAUSE_MS = 5000
 
 export interface CopyPinsInit {
   readonly dryRun: boolean
+  /** Whether the new pins are private. Undefined if the user has not chosen. */
+  readonly isPrivate: boolean | undefined
   /** The wait for content ends when no further pin has become complete for this long. */
   readonly waitMs: number
   /** Asks the user for confirmation. Called after the plan is printed, and only if there is work to do. */
@@ -62,7 +64,7 @@ class CopyRun implements Disposable {
   constructor(source: PinSource, client: QuorateClient, init: CopyPinsInit) {
     this.#source = source
     setMaxListeners(0, this.#call.signal)
-    this.#cluster = new TargetCluster(client, this.#call.signal)
+    this.#cluster = new TargetCluster(client, this.#call.signal, init.isPrivate)
     this.#init = init
   }
 
@@ -77,6 +79,8 @@ class CopyRun implements Disposable {
     const { dryRun, confirm, print } = this.#init
     const member = await this.#cluster.memberWith(await this.#source.ipfsId?.(this.#call))
     const total = await this.#plan(member?.peername)
+    // The Kubo of a member already follows the policy of the cluster.
+    if (member === undefined && this.#work.length > 0) await this.#refuseToPublish()
     if (!dryRun && this.#work.length > 0) {
       if (!(await confirm())) return 'declined'
       using waiting = new Spool<Named>()
@@ -98,6 +102,16 @@ class CopyRun implements Disposable {
         `Not done: the cluster has ${total - length} of ${total} listed pins with their content. Keep the source, and run this again.`
       )
     return isComplete ? 'done' : 'incomplete'
+  }
+
+  /** @throws {SourceError} if the cluster would publish content that the source may have kept from strangers */
+  async #refuseToPublish(): Promise<void> {
+    if (this.#init.isPrivate !== undefined) return
+    const reason = await this.#source.whyPrivate?.(this.#call)
+    if (reason === undefined || !(await this.#cluster.isPublic())) return
+    throw new SourceError(
+      `nothing was copied, because the cluster would publish content that may be private: ${reason}. Add --private or --public`
+    )
   }
 
   /**
@@ -162,9 +176,10 @@ class CopyRun implements Disposable {
       if (holding.kind === 'complete') return
       if (holding.kind === 'conflict') return this.#report(pin, holding.reason)
       const isNew = holding.kind === 'absent'
+      const isWithheld = holding.kind === 'lacking' && holding.isWithheld
       // Content is uploaded only if the cluster has no copy. Peers fetch further copies from each other.
       if (archive !== undefined && (isNew || holding.copies === 0)) {
-        if (await this.#cluster.copy(pin, archive, { isNew, onBytes })) return
+        if (await this.#cluster.copy(pin, archive, { isNew, isWithheld, onBytes })) return
       } else if (isNew) await this.#cluster.pin(pin, member)
       waiting.push({ cid: pin.cid, name: pin.name, mode: pin.mode })
     }

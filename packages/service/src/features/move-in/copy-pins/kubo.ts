@@ -3,10 +3,11 @@
  * Kubo's RPC API, so the cluster itself need not be able to reach the daemon.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, fallbackOn } from '@quorate/base'
 import { AUTH_SECRET_FORMS, authorizationOf, IpfsDeniedError, IpfsRequestError } from '@quorate/ipfs'
 import { KuboReader } from '@quorate/ipfs/kubo-reader'
 import { kuboMultiaddr } from '../../../node/terminal/kubo-address.ts'
+import { kuboConfig, privateByConfig } from '../leave-kubo/kubo-node.ts'
 import { type PinSource, parseSourceUrl, SourceError } from './pin-source.ts'
 
 const SETTING = 'KUBO_API_AUTH or --api-auth-file'
@@ -49,20 +50,34 @@ export function kuboSource(address: string, secret: string, skips: { files: bool
       await kubo.version(options)
     },
     async leftBehind(options) {
-      const checks = [...(skips.files ? [] : [unpinnedFiles]), ...(skips.names ? [] : [ownKeys])]
-      const lines = checks.map((check) =>
-        check(kubo, options).catch((error: unknown) => {
-          // A secret that allows only what the copy needs is enough. The notes of the plan then have to do.
-          if (!(error instanceof IpfsDeniedError)) throw error
-        })
-      )
-      return (await Promise.all(lines)).filter((line) => typeof line === 'string')
+      const unchecked = (what: string, path: string, option: string) =>
+        fallbackOn(
+          IpfsDeniedError,
+          `Kubo does not tell whether it has ${what}. Add /api/v0/${path} to the AllowedPaths of the secret, or add ${option}`
+        )
+      const lines = await Promise.all([
+        !skips.files && unpinnedFiles(kubo, options).catch(unchecked('mutable files', 'files/stat', '--skip-files')),
+        !skips.names && ownKeys(kubo, options).catch(unchecked('IPNS keys', 'key/list', '--skip-names'))
+      ])
+      return lines.filter((line) => typeof line === 'string')
     },
+    whyPrivate: (options) =>
+      whyPrivate(kubo, options).catch(
+        fallbackOn(IpfsDeniedError, 'the secret may not call /api/v0/config/show and /api/v0/id')
+      ),
     notes: () => [
       'Only pins are taken: no files that are only in MFS (`ipfs files`), no IPNS keys, and no remote pins.'
     ],
     [Symbol.dispose]: () => kubo.close()
   }
+}
+
+/** The API does not show a `swarm.key`. But Kubo has no QUIC with one, so an address with QUIC rules the key out. */
+async function whyPrivate(kubo: KuboReader, options: AbortOptions): Promise<string | undefined> {
+  const byConfig = privateByConfig(kuboConfig.parse(await kubo.ask('config/show', options)))
+  const { Addresses: addresses } = await kubo.ask('id', options)
+  const hasQuic = Array.isArray(addresses) && addresses.some((address) => String(address).includes('/quic'))
+  return byConfig ?? (hasQuic ? undefined : 'Kubo is offline, or may have a swarm.key')
 }
 
 async function unpinnedFiles(kubo: KuboReader, options: AbortOptions): Promise<string | undefined> {

@@ -26,6 +26,8 @@ export interface PinSource extends Disposable {
   checkAfter?(error: unknown, options: AbortOptions): Promise<void>
   /** Describes what else would be lost with the source although all pins are copied, each with what to do about it. */
   leftBehind?(options: AbortOptions): Promise<readonly string[]>
+  /** Returns why the source may keep its content from strangers, or undefined if it publishes it. */
+  whyPrivate?(options: AbortOptions): Promise<string | undefined>
   /** Returns additional lines for the plan. Called after the pins have been listed. */
   notes(): readonly string[]
 }

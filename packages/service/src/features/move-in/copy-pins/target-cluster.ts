@@ -5,6 +5,7 @@
 
 import { type AbortOptions, fallbackOn, retry } from '@quorate/base'
 import { ApiError, errorCodes, PinNotFoundError, parseCid, type QuorateClient } from '@quorate/client'
+import { isPrivate } from '@quorate/client/api'
 import type { PinSource, SourcePin } from './pin-source.ts'
 
 /** Maximum time for which a request is retried while the cluster is busy or has no leader. */
@@ -19,17 +20,25 @@ export type Holding =
   | { readonly kind: 'absent' }
   /** The cluster has stored the pin's minimum number of copies. */
   | { readonly kind: 'complete' }
-  | { readonly kind: 'lacking'; readonly copies: number; readonly reason: string }
+  | { readonly kind: 'lacking'; readonly copies: number; readonly isWithheld: boolean; readonly reason: string }
   /** The cluster has a pin for the CID, but it keeps less content than the source's pin does. */
   | { readonly kind: 'conflict'; readonly reason: string }
 
 export class TargetCluster {
   readonly #client: QuorateClient
   readonly #call: { readonly signal: AbortSignal }
+  readonly #privacy: { readonly private?: boolean }
 
-  constructor(client: QuorateClient, signal: AbortSignal) {
+  /** @param pinsPrivately - whether new pins are private. By default, the cluster decides */
+  constructor(client: QuorateClient, signal: AbortSignal, pinsPrivately: boolean | undefined) {
     this.#client = client
     this.#call = { signal }
+    this.#privacy = pinsPrivately === undefined ? {} : { private: pinsPrivately }
+  }
+
+  /** Whether the cluster gives its public pins to strangers. */
+  async isPublic(): Promise<boolean> {
+    return (await this.#retrying(() => this.#client.differences.status(undefined, this.#call))).isPublic
   }
 
   /** Returns the member whose IPFS node has the given ID, if there is one. */
@@ -62,12 +71,25 @@ export class TargetCluster {
     const least = pin.replicationFactorMin > 0 ? pin.replicationFactorMin : Math.floor(all.length / 2) + 1
     if (copies >= least) return { kind: 'complete' }
     const causes = missing.slice(0, 3).map(({ peername, status, error }) => `${peername}: ${error || status}`)
-    return { kind: 'lacking', copies, reason: `it has ${copies} of at least ${least} copies (${causes.join('; ')})` }
+    return {
+      kind: 'lacking',
+      copies,
+      isWithheld: isPrivate(pin),
+      reason: `it has ${copies} of at least ${least} copies (${causes.join('; ')})`
+    }
   }
 
   /** Pins a CID that the cluster does not have yet. @param holder - a member to which the pin must be allocated */
   async pin({ cid, name, mode, metadata, origins }: SourcePin, holder?: string): Promise<void> {
-    const item = { cid, name, mode, metadata, origins, userAllocations: holder === undefined ? [] : [holder] }
+    const item = {
+      ...this.#privacy,
+      cid,
+      name,
+      mode,
+      metadata,
+      origins,
+      userAllocations: holder === undefined ? [] : [holder]
+    }
     const [answer] = await this.#retrying(() => Array.fromAsync(this.#client.pinMany([item], this.#call)))
     if (answer?.error !== '') throw new Error(answer?.error ?? 'the peer has not answered')
   }
@@ -81,7 +103,11 @@ export class TargetCluster {
   async copy(
     pin: SourcePin,
     archive: NonNullable<PinSource['archive']>,
-    { isNew, onBytes }: { readonly isNew: boolean; readonly onBytes: (bytes: number) => void }
+    {
+      isNew,
+      isWithheld,
+      onBytes
+    }: { readonly isNew: boolean; readonly isWithheld: boolean; readonly onBytes: (bytes: number) => void }
   ): Promise<boolean> {
     const { name, mode, metadata, origins } = pin
     const cid = parseCid(pin.cid)
@@ -96,7 +122,9 @@ export class TargetCluster {
         yield piece
       }
     }
-    const options = { format: 'car', ...(pins ? { name } : { noPin: true }) } as const
+    // The blocks of an existing pin are stored with the privacy of that pin.
+    const privacy = isNew ? this.#privacy : isWithheld && { private: true }
+    const options = { format: 'car', ...privacy, ...(pins ? { name } : { noPin: true }) } as const
     const outputs = await this.#retrying(async () => {
       // The archive is opened only when the request reads it, and is closed if the request stops early.
       const file = { path: `${cid}.car`, content: content(this.#call) }
