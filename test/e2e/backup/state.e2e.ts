@@ -32,7 +32,7 @@ const cidsIn = (text: string): Set<string> =>
   )
 
 async function exported(daemon: Daemon): Promise<Set<string>> {
-  const { code, stdout, stderr } = await state(daemon, 'export')
+  const { code, stdout, stderr } = await state(daemon, 'export', '--stale')
   assert.equal(code, 0, stderr)
   return cidsIn(stdout)
 }
@@ -134,6 +134,8 @@ describe('a backup', () => {
     )
     await Promise.all(daemons.map((daemon) => daemon.stop('SIGKILL')))
     await Promise.all(sent)
+    const unasked = await state(daemons[0]!, 'export')
+    assert.deepEqual([unasked.code, cidsIn(unasked.stdout)], [4, await exported(daemons[0]!)], unasked.stderr)
     const sizes: number[] = []
     let best = new Set<string>()
     for (const [at, daemon] of daemons.entries()) {

@@ -201,7 +201,7 @@ describe('a majority that was restored from older copies', () => {
     await third.stop()
     const pins = join(third.folder, 'pins.json')
     const state = (...words: string[]) => run(third.programs.service, ['--config', third.folder, 'state', ...words])
-    assert.equal((await state('export', '-f', pins)).code, 0)
+    assert.equal((await state('export', '-f', pins, '--stale')).code, 0)
     assert.equal((await first.ctl('pin', 'import', pins)).code, 0)
     assert.equal((await state('cleanup', '--force')).code, 0)
     await third.start().ready()

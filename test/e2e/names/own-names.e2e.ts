@@ -137,7 +137,7 @@ it('a Kubo resolves a name after the leader was killed, and the key stays on the
 
   await witness.run('quorate-service state export -f export.json')
   await Promise.all([client, ...survivors].map(({ daemon }) => daemon.stop()))
-  await leader.host.run('quorate-service state export -f export.json')
+  await leader.host.run('quorate-service state export -f export.json --stale')
   // After a head of four bytes, the protobuf has the secret half of the key.
   const forms = formsOf(key.subarray(4, 36))
   assert.deepEqual(await filesWith(client.host.disk, forms), [])

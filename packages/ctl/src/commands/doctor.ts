@@ -291,7 +291,7 @@ const pinAdvice: Readonly<Record<string, string>> = {
   failed_checks:
     'this is a bug. Report it with the log of that peer, which names the check. A restart clears this alert',
   lost_writes:
-    'stop that peer, and export its pins on its machine: quorate-service state export -f pins.json. Import the file through another peer: quorate-ctl pin import pins.json. ' +
+    'stop that peer, and export its pins on its machine: quorate-service state export -f pins.json --stale. Import the file through another peer: quorate-ctl pin import pins.json. ' +
     'Then run quorate-service state cleanup on the stopped peer, and start it again'
 }
 

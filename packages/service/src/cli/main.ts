@@ -5,7 +5,8 @@
  * Each command loads its code only when it runs, so that `version`, `--help` and `init` do not load the libraries of
  * the daemon.
  *
- * The exit code is 0 for success and 1 for failure. The daemon and some `migrate` commands define their own exit codes.
+ * The exit code is 0 for success and 1 for failure. The daemon, `state export` and some `migrate` commands
+ * define their own exit codes.
  */
 
 import { errorInLines, escapeOutput, printable, printableError } from '@quorate/base/printable'
@@ -99,7 +100,9 @@ function commands(parser: Argv, context: Context): Argv {
     .command('migrate', 'take over from IPFS Cluster, Kubo or a pinning service. It shows its plan first', (migrate) =>
       migrateCommands(migrate, io, exit)
     )
-    .command('state', 'write the pins of this peer to a file, or replace them', (state) => stateCommands(state, io))
+    .command('state', 'write the pins of this peer to a file, or replace them', (state) =>
+      stateCommands(state, context)
+    )
     .command(
       'admin-token',
       'create an access token with the role admin. Run it as the user of a running server',
@@ -223,20 +226,24 @@ function addRecover(cli: Cli, { io, exit }: Context): void {
   )
 }
 
-function stateCommands(state: Argv, io: CommandIo): Argv {
+function stateCommands(state: Argv, { io, exit }: Context): Argv {
   const folderOf = (parsed: Readonly<Record<string, unknown>>): string => configFolder(last(parsed.config), io.env)
   return state
     .command(
       'export',
       'write all pins as JSON, one a line, as ipfs-cluster-service does',
       (command) =>
-        command.option('file', textOption('write to this file, also -f [default: stdout]')).option('without-owners', {
-          type: 'boolean',
-          describe: 'in a cluster with owners, write only the pins of the operators'
-        }),
+        command
+          .option('file', textOption('write to this file, also -f [default: stdout]'))
+          .option('without-owners', {
+            type: 'boolean',
+            describe: 'in a cluster with owners, write only the pins of the operators'
+          })
+          .option('stale', { type: 'boolean', describe: 'accept that a stopped server may lack the newest pins' }),
       async (parsed) => {
         const { runStateExport } = await import('./state-command.ts')
-        await runStateExport(folderOf(parsed), last(parsed.file), io, parsed['without-owners'] === true)
+        const consents = { withoutOwners: parsed['without-owners'] === true, stale: parsed.stale === true }
+        exit(await runStateExport(folderOf(parsed), last(parsed.file), io, consents))
       }
     )
     .command(

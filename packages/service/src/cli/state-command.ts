@@ -27,23 +27,39 @@ import { withLockedFolder } from './locked-folder.ts'
 /** An export is written in chunks of about this many characters. */
 const CHUNK_CHARACTERS = 256 * 1024
 
+/** The exit code if the file was written, but may lack pins that the cluster has acknowledged. */
+const INCOMPLETE = 4
+
+interface ExportConsents {
+  /** Allows an export from a cluster with owners, which leaves out the owners and their pins. */
+  readonly withoutOwners: boolean
+  /** Accepts the pins of a stopped server, although its log is damaged or other servers may have newer ones. */
+  readonly stale: boolean
+}
+
 /**
  * Writes all pins to a file, whether the peer is running or stopped.
  *
  * @param file - the path to write, or undefined for standard output
- * @param withoutOwners - allows an export from a cluster with owners, which leaves out the owners and their pins
+ * @returns the exit code
  */
 export async function runStateExport(
   folder: string,
   file: string | undefined,
   io: CommandIo,
-  withoutOwners = false
-): Promise<void> {
+  { withoutOwners, stale }: ExportConsents
+): Promise<number> {
   const config = await loadCommandConfig(folder, io)
   using lock = await lockUnlessRunning(folder)
   const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(pins, file, io)
-  const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
+  const { count, mayLackPins } =
+    lock === undefined
+      ? { count: await exportRunning(config, io, write, withoutOwners), mayLackPins: false }
+      : await exportStopped(config, io, write, withoutOwners)
   io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
+  if (!mayLackPins || stale) return 0
+  io.err('The export may lack pins that the cluster has acknowledged. To accept that, add --stale\n')
+  return INCOMPLETE
 }
 
 /** An export cannot represent a tree of files, so its roots become ordinary pins, which keep the content. */
@@ -153,7 +169,7 @@ async function exportStopped(
   io: CommandIo,
   write: WritePins,
   withoutOwners: boolean
-): Promise<number> {
+): Promise<{ readonly count: number; readonly mayLackPins?: boolean }> {
   const { stagedPins, isStaged } = await import('../state/import/imported-pins.ts')
   const { refuseNewerStores } = await import('../state/store/stored-versions.ts')
   await refuseNewerStores(config)
@@ -161,9 +177,9 @@ async function exportStopped(
   const { imports } = folderLayout(config.folder)
   if (await isStaged(imports)) {
     io.err('These are the pins of `state import`, which the cluster gets when the peer is started.\n')
-    return await write(stagedPins(imports))
+    return { count: await write(stagedPins(imports)) }
   }
-  if (await isIpfsClusterRaft(dataFolder)) return await exportIpfsCluster(dataFolder, io, write)
+  if (await isIpfsClusterRaft(dataFolder)) return { count: await exportIpfsCluster(dataFolder, io, write) }
   const { loadIdentity } = await import('../node/data-folder/identity.ts')
   const { isCutShort, openStoredPinset } = await import('../cluster/bootstrap/recover.ts')
   if (await isCutShort(config.folder))
@@ -187,7 +203,8 @@ async function exportStopped(
   }
   const claimsOn = async (cid: string) =>
     ((await stored.pinset.claims(cid))?.claims ?? []).map(({ claimant, pin }) => ({ holder: claimant, pin }))
-  return await write(treesAsPins(ofOperators(), claimsOn, io))
+  const count = await write(treesAsPins(ofOperators(), claimsOn, io))
+  return { count, mayLackPins: damage !== undefined || voters.length > 1 }
 }
 
 async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: WritePins): Promise<number> {

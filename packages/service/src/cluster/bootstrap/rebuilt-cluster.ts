@@ -103,7 +103,7 @@ export async function refuseRebuiltCluster(
   if (other === undefined) return
   throw new StartError(
     `this server has the data of an earlier cluster: the cluster of ${nameOfPeer(other)} was rebuilt with the same list of peers. Nothing was changed. ` +
-      'Save the pins of this server: quorate-service state export -f pins.json. Then run quorate-service state cleanup, and start it again. ' +
+      'Save the pins of this server: quorate-service state export -f pins.json --stale. Then run quorate-service state cleanup, and start it again. ' +
       'It keeps its content. Add the pins to the new cluster: quorate-ctl pin import pins.json'
   )
 }
