@@ -206,6 +206,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Health.check': { peers: [id], withDatacenters: true },
     'Health.report': { metric: 'ping' },
     'Ipfs.repoGc': null,
+    'Ipfs.freeSpace': null,
     'Ipfs.repoStat': null,
     'Migration.exchange': { peers: [], hasJoined: false },
     'Migration.unite': { pins: [] },

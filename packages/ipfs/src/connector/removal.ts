@@ -9,6 +9,11 @@ export interface RepoGcOptions extends AbortOptions {
    * node collects nothing while it has such blocks. Kubo needs no confirmation.
    */
   readonly collectUnknown?: boolean | undefined
+  /**
+   * Set if only space is needed. The embedded node then spares the packs with little garbage, so bytes of deleted blocks
+   * may stay on the disk.
+   */
+  readonly isForSpace?: boolean | undefined
 }
 
 /** Specific content to delete promptly, without running a full garbage collection. */

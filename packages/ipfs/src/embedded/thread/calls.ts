@@ -114,7 +114,8 @@ export const calls = {
   readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[], onlyPublic: boolean) =>
     node.network.readFrom(peer, cids.map(unpackCid), signal, onlyPublic),
   cat: ({ node, signal }, cid: CidString) => readFile(parseCid(cid), node.loader.read, signal),
-  repoGc: ({ node, signal }, collectsUnknown: boolean) => node.collector.collect(signal, collectsUnknown),
+  repoGc: ({ node, signal }, collectsUnknown: boolean, wipesRemains: boolean) =>
+    node.collector.collect(signal, collectsUnknown, wipesRemains),
   removeBlocks: ({ node, signal }, cids: readonly CidString[]) =>
     node.garbage.remove(cids.map(parseCid), signal).finally(() => node.collector.noteGarbage()),
   discard: ({ node, signal }, content: Discard) => node.garbage.discard(content, signal),

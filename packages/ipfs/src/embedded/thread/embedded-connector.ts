@@ -126,7 +126,13 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
         yield { at, bytes: adoptBlock(bytes) }
     },
     cat: (cid, options) => thread.read('cat', [cid], options),
-    repoGc: (options) => thread.read('repoGc', [options?.collectUnknown === true], options, limits.repogcTimeoutMs),
+    repoGc: (options) =>
+      thread.read(
+        'repoGc',
+        [options?.collectUnknown === true, options?.isForSpace !== true],
+        options,
+        limits.repogcTimeoutMs
+      ),
     removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),
     discard: (content, options) =>
       thread.call('discard', [{ ...content, spared: [...content.spared, ...spared.values()] }], {

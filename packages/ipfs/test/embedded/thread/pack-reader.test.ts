@@ -34,6 +34,21 @@ function hasDeletedPackOpen(): boolean {
   })
 }
 
+it('rewrites a pack with little garbage, unless the collection only has to make room', async (t) => {
+  const node = await embeddedNode()
+  t.after(node.remove)
+  const [kept, garbage] = [randomBlock(100_000), randomBlock(1000)]
+  ;(await node.connector.putBlocks(streamOf([kept, garbage]))).release()
+  await node.connector.pin(kept.cid, { mode: 'recursive' })
+  const folder = join(node.folder, 'packs')
+  const hasRemains = () =>
+    readdirSync(folder).some((name) => readFileSync(join(folder, name)).includes(Buffer.from(garbage.bytes)))
+  assert.equal((await collect(node.connector.repoGc({ isForSpace: true }))).length, 1)
+  assert.equal(hasRemains(), true)
+  await collect(node.connector.repoGc())
+  assert.equal(hasRemains(), false)
+})
+
 describe('reading packs on the main thread', () => {
   it('continues a file whose pack is compacted, finds no deleted block, and closes the old pack', async () => {
     const content = bytesOf(4_000_000, 'file')

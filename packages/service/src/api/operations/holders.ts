@@ -3,7 +3,7 @@
  * garbage collection. It also handles the same requests from other peers.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, errorCode } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector, RepoGcOptions, RepoStat } from '@quorate/ipfs'
 import type { KeptLookUp, Members, Pins, PinTracker } from '@quorate/ports'
@@ -130,6 +130,21 @@ export class Holders {
       : this.#parts.rpc.stream(peer, rpcMethods.ipfs.repoGc, null, { ...call, timeoutMs: GC_SILENCE_MS })
   }
 
+  /** Runs a garbage collection on a peer that only has to make room, and so rewrites far fewer packs. */
+  async freeSpace(peer: PeerIdString, call: AbortOptions): Promise<void> {
+    const deleted =
+      peer === this.#init.id
+        ? this.#collectHere({ ...call, isForSpace: true })
+        : this.#parts.rpc.stream(peer, rpcMethods.ipfs.freeSpace, null, { ...call, timeoutMs: GC_SILENCE_MS })
+    try {
+      for await (const _cid of deleted);
+    } catch (error) {
+      if (errorCode(error) !== 'unknown-method') throw error
+      // For 0.26.0: it lacks this call, and all its collections spare those packs.
+      for await (const _cid of this.collectGarbage(peer, call));
+    }
+  }
+
   async *#collectHere(call: RepoGcOptions): AsyncGenerator<{ cid: CidString }> {
     try {
       yield* this.#parts.connector.repoGc(call)
@@ -149,5 +164,8 @@ export class Holders {
       bytes: await this.#pinSizesHere(cids, { signal })
     }))
     rpc.handleStream(rpcMethods.ipfs.repoGc, (_request, { signal }) => this.#collectHere({ signal }))
+    rpc.handleStream(rpcMethods.ipfs.freeSpace, (_request, { signal }) =>
+      this.#collectHere({ signal, isForSpace: true })
+    )
   }
 }

@@ -196,9 +196,7 @@ async function* evenOut(
         call.signal?.throwIfAborted()
         return total
       },
-      collectGarbage: async (peer, call) => {
-        for await (const _cid of holders.collectGarbage(peer, call));
-      }
+      collectGarbage: (peer, call) => holders.freeSpace(peer, call)
     },
     options
   )

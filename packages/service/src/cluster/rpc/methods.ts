@@ -331,6 +331,8 @@ export const rpcMethods = {
   },
   ipfs: {
     repoGc: stream('Ipfs.repoGc', 'member', nothing, { cid }),
+    /** The same as `repoGc`, except that it spares the packs with little garbage. */
+    freeSpace: stream('Ipfs.freeSpace', 'member', nothing, { cid }),
     repoStat: unary('Ipfs.repoStat', 'member', nothing, { repoSizeBytes: count, storageMaxBytes: count }),
     /**
      * Returns the requested blocks that the called peer's IPFS node has. Each row is the block's position in the

@@ -105,6 +105,6 @@ export class SoftCopies {
     if (repoSizeBytes < COLLECT_AT * storageMaxBytes) return
     // The embedded node calls `release` only if deleting its garbage is not enough. Kubo collects by itself.
     if (connector.embedded === undefined) await this.release(signal)
-    else for await (const _deleted of connector.repoGc({ signal })) signal.throwIfAborted()
+    else for await (const _deleted of connector.repoGc({ signal, isForSpace: true })) signal.throwIfAborted()
   }
 }
