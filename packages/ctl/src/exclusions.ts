@@ -66,7 +66,9 @@ export async function readExclusions(args: Arguments, sources: readonly string[]
     const followsOthers = isList || files.length > 0 || typed.slice(0, at).some((one) => !one.startsWith('!'))
     for (const [line, pattern] of lines.entries()) {
       const fault =
-        isList && /^(?:#|\s*$)/.test(pattern) ? undefined : faultOf(pattern, { sources, followsOthers, matches })
+        isList && /^(?:#|\s*$)/.test(pattern)
+          ? undefined
+          : faultOf(pattern, { sources, followsOthers, isList, matches })
       if (fault === undefined) continue
       const option = path === undefined ? '--exclude ' : ''
       const place = path === undefined ? '' : ` in line ${line + 1} of ${JSON.stringify(path)}`
@@ -75,10 +77,9 @@ export async function readExclusions(args: Arguments, sources: readonly string[]
     }
   }
   // The patterns apply below each source. In `add -r * --exclude payroll`, the pattern means a source itself.
-  const isTyped = testOf(...typed)
   for (const source of sources) {
     const isFolder = orUndefined(() => statSync(source).isDirectory()) === true
-    if ((sources.length > 1 || !isFolder) && isTyped(nameOf(source), isFolder))
+    if ((sources.length > 1 || !isFolder) && excludes(nameOf(source), isFolder))
       faults.push(`${JSON.stringify(source)} is excluded, but it is also a path to add. Leave it off the command line`)
   }
   if (faults.length > 0) throw new CtlError(printable(faults.slice(0, MAX_FAULTS).join('. ')))

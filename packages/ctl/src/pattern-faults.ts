@@ -20,6 +20,8 @@ export interface PatternSetting {
   readonly sources: readonly string[]
   /** Whether an earlier pattern excludes anything, which a pattern with `!` could include again. */
   readonly followsOthers: boolean
+  /** Whether the pattern is a line of a list, such as a `.gitignore`, and so was not typed for this source. */
+  readonly isList?: boolean
   readonly matches: (pattern: string, path: string) => boolean
 }
 
@@ -31,7 +33,7 @@ const entryAt = (path: string) => orUndefined(() => lstatSync(path))
 
 /** Returns undefined if the pattern can match. */
 export function faultOf(pattern: string, setting: PatternSetting): PatternFault | undefined {
-  const { sources, followsOthers, matches } = setting
+  const { sources, followsOthers, isList, matches } = setting
   if (pattern.trim() === '') return { why: 'it is empty', instead: [] }
   if (pattern.startsWith('#')) return { why: 'a "#" begins a comment', instead: [`\\${pattern}`] }
   if (pattern.startsWith('!')) {
@@ -70,6 +72,8 @@ export function faultOf(pattern: string, setting: PatternSetting): PatternFault 
   if (entry !== undefined) {
     if (matches(pattern, entry.isDirectory() ? `${name}/` : name)) return undefined
     const isSlash = pattern.endsWith('/') && !entry.isDirectory()
+    // A list often has `build/` for folders at any depth, beside a script named `build`.
+    if (isSlash && isList) return undefined
     const why = isSlash ? 'a "/" at its end matches only folders' : 'some of its characters have a special meaning'
     return { why, instead: [escaped(isSlash ? pattern.slice(0, -1) : pattern)] }
   }
