@@ -471,6 +471,31 @@ describe('sync', () => {
     assert.equal((await peer.sync({ allowsSecrets: true })).added, 6)
   })
 
+  it('deletes nothing because of a disk in /etc/fstab that is not mounted, even without a cache', async (t) => {
+    const peer = await synced()
+    const { readFileSync } = fs
+    const table = `# /dev/sdb ${peer.source}/folder0 ext4\n/dev/sdc\t${fs.realpathSync(peer.source)}/folder\\061 ext4 nofail 0 2\n`
+    t.mock.method(
+      createRequire(import.meta.url)('node:fs'),
+      'readFileSync',
+      (...args: Parameters<typeof readFileSync>) => (args[0] === '/etc/fstab' ? table : readFileSync(...args))
+    )
+    syncBuiltinESMExports()
+    t.after(() => {
+      t.mock.restoreAll()
+      syncBuiltinESMExports()
+    })
+    const empty = (name: string): void => {
+      for (const path of [join(peer.source, name), join(peer.folder, 'cache')]) fs.rmSync(path, { recursive: true })
+      fs.mkdirSync(join(peer.source, name))
+    }
+    empty('folder0')
+    assert.equal((await peer.sync()).deleted, 20)
+    empty('folder1')
+    await assert.rejects(peer.sync(), /a mount point in the source is empty.*: folder1\/\. .*--allow-empty/)
+    assert.equal((await peer.sync({ allowEmpty: true })).deleted, 20)
+  })
+
   it('deletes nothing because of an empty source', async () => {
     const peer = await synced()
     const { root } = peer

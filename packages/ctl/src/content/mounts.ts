@@ -151,11 +151,14 @@ export class Staging {
   }
 }
 
+/** The tables of mounts write a space and some other characters as octal numbers. */
+export const unescapeMountPath = (path: string): string =>
+  path.replace(/\\(\d{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)))
+
 /** Returns the paths of the mount points in Latin-1. It knows only the mounts of Linux. */
-export function mountPoints(): ReadonlySet<string | undefined> {
+export function mountPoints(): ReadonlySet<string> {
   const lines = orUndefined(() => readFileSync('/proc/self/mountinfo', 'latin1').split('\n')) ?? []
-  const unescaped = (_: string, octal: string): string => String.fromCharCode(Number.parseInt(octal, 8))
-  return new Set(lines.map((line) => line.split(' ')[4]?.replace(/\\(\d{3})/g, unescaped)))
+  return new Set(lines.flatMap((line) => line.split(' ')[4] ?? []).map(unescapeMountPath))
 }
 
 /** Returns a function that tells whether a path is a mount point. */

@@ -1,10 +1,14 @@
 /** Keeps `sync` from deleting or overwriting files by accident. Each guard throws before anything is changed. */
 
-import { isAbsolute } from 'node:path'
+import { readFileSync } from 'node:fs'
+import { isAbsolute, join } from 'node:path'
+import { orUndefined } from '@quorate/base'
+import { unescapeMountPath } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
 import { listPaths } from '../skipped-files.ts'
 import type { LocalFolder } from './local-folder.ts'
+import type { FileChange } from './match-files.ts'
 import type { Folder } from './scan.ts'
 
 /** A folder that has only these entries counts as empty, because the system puts them on a blank disk by itself. */
@@ -38,6 +42,29 @@ export function checkMounts(
     gone: before.filter((path) => !isUnseen(path) && isGone(path)),
     mounts: [mountPoint, ...before.filter(isUnseen), ...inner]
   }
+}
+
+/**
+ * Refuses to delete the files of a subfolder that is empty, and that is a mount or should be one according to
+ * `/etc/fstab`. Unlike `checkMounts`, this needs no cache.
+ */
+export function checkEmptyMounts(local: LocalFolder, files: readonly FileChange[]): void {
+  const deleted = files.filter(({ entry }) => entry === undefined)
+  if (deleted.length === 0) return
+  const table = orUndefined(() => readFileSync('/etc/fstab', 'utf8')) ?? ''
+  const points = new Set(
+    table.matchAll(/^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm).map(([, path]) => join(unescapeMountPath(path!), '/'))
+  )
+  const mounts = new Set(local.scan.mounts)
+  const emptied = local.scan.folders
+    .filter((one) => one !== local.root && (mounts.has(one) || points.has(one.path)) && isBlank(local, one))
+    .map((one) => local.pathOf(one, ''))
+    .filter((folder) => deleted.some(({ path }) => path.startsWith(folder)))
+  if (emptied.length > 0)
+    throw refusal(
+      `a mount point in the source is empty, but the destination has files there: ${listPaths(emptied)}`,
+      '--allow-empty'
+    )
 }
 
 export function checkBlocked(blocked: readonly string[]): void {

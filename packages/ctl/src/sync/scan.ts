@@ -136,7 +136,7 @@ export async function scan(
     const isVanished = isGone && !(error instanceof FileChangedError)
     result.skipped.set(within(path), { why: why ?? (isVanished ? 'vanished' : 'unreadable'), error })
   }
-  const points = new Set(Array.from(mountPoints(), (path = '') => nameOfBytes(Buffer.from(path, 'latin1'))))
+  const points = new Set(Array.from(mountPoints(), (path) => nameOfBytes(Buffer.from(path, 'latin1'))))
   const deviceOf = (path: string): number | undefined => orUndefined(() => lstatSync(onDisk(path)).dev)
   const mountPointOf = (path: string): string =>
     path === dirname(path) || (points.size > 0 ? points.has(path) : deviceOf(path) !== deviceOf(dirname(path)))

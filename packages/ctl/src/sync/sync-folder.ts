@@ -19,7 +19,7 @@ import { listPaths } from '../skipped-files.ts'
 import { CacheFile, openCacheFolder } from './cache.ts'
 import { type Counts, compare } from './compare.ts'
 import { Difference, textOf } from './difference.ts'
-import { checkBlocked, checkMounts, isBlank, refusal } from './guards.ts'
+import { checkBlocked, checkEmptyMounts, checkMounts, isBlank, refusal } from './guards.ts'
 import { LastRuns } from './last-runs.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
@@ -189,6 +189,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
         const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
         counts = found.counts
         checkBlocked(found.blocked)
+        if (!request.allowEmpty && !request.force) checkEmptyMounts(local, found.files)
         const judged = findConflicts({ ...request, source }, base, runs, found.files)
         conflicts = judged.conflicts
         const risks = [judged.risk, findMassDeletion(request, counts, local.scan.files)].filter(
