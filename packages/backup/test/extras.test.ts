@@ -63,6 +63,15 @@ describe('the names, services and tokens', () => {
     assert.deepEqual([omitted, warnings.length], [[], 2])
   })
 
+  it('are reported if a node that is down has services', async () => {
+    const down = { name: 'two', services: [], checks: [], error: 'no route', unsaved: 0 }
+    source.extra = async (kind) => (kind === 'services' ? { nodes: [down] } : saved[kind])
+    assert.equal(await backUp(), 'names,services,tokens; ')
+    down.unsaved = 2
+    assert.equal(await backUp(), 'names,services,tokens; services')
+    assert.equal(await backUp({ omit: ['services'] }), 'names,tokens; ')
+  })
+
   it('do not cost the content its backup if the caller may not read them', async () => {
     source.extra = () => Promise.reject(new ApiError('role-missing', 'it needs the role admin'))
     assert.equal(await backUp(), '; names')

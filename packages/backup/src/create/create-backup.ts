@@ -65,7 +65,10 @@ export interface CreateResult {
   readonly backup: BackupInfo
   /** The pins whose content is incomplete. At most 100,000 are listed; `backup.missingCount` has the full number. */
   readonly missing: readonly MissingPin[]
-  /** The keys of names, if the backup lacks them and `omit` did not ask for that. The caller must report this. */
+  /**
+   * The keys of names and the services of silent nodes, if the backup lacks them and `omit` did not ask for that. The
+   * caller must report this.
+   */
   readonly omitted: readonly Omission[]
   readonly newBlockCount: number
   readonly newBytes: number

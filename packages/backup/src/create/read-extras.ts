@@ -57,9 +57,14 @@ export async function readExtras(
       else if (isEncrypted) warnings.push(`the ${kind} are not saved: ${errorMessage(error)}`)
     }
   }
-  for (const name of silentNodesOf(saved.services))
+  const silent = silentNodesOf(saved.services)
+  for (const { name } of silent)
     warnings.push(`the node ${JSON.stringify(name)} did not answer, so any services that it has are not saved`)
   const count = saved.names === undefined ? ((await source.nameCount?.(signal)) ?? 0) : 0
-  const omitted = count > 0 && !omit.includes('names') ? [{ kind: 'names' as const, count, reason }] : []
+  const unsaved = silent.reduce((sum, { unsaved = 0 }) => sum + unsaved, 0)
+  const omitted = [
+    { kind: 'names' as const, count, reason },
+    { kind: 'services' as const, count: unsaved, reason: 'a node did not answer' }
+  ].filter((one) => one.count > 0 && !omit.includes(one.kind))
   return { saved, namesLeftOut: count, omitted, warnings }
 }

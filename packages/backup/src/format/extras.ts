@@ -26,6 +26,8 @@ interface Saved {
   readonly nodes?: readonly {
     readonly name: string
     readonly error?: string
+    /** With `error`, the number of services that the catalog has of the node. */
+    readonly unsaved?: number
     readonly services: readonly { readonly id: string }[]
     readonly checks: readonly { readonly id: string }[]
   }[]
@@ -52,9 +54,9 @@ export function countLacking(kind: ExtraKind, wanted: unknown, present: unknown)
   return itemsOf(kind, wanted).filter(({ id }) => unmatched.get(id)?.pop() === undefined).length
 }
 
-/** Returns the names of the nodes that did not report their services. */
-export const silentNodesOf = (services: unknown): readonly string[] =>
-  (((services ?? {}) as Saved).nodes ?? []).flatMap(({ name, error }) => (error === undefined ? [] : name))
+/** Returns the nodes that did not report their services. */
+export const silentNodesOf = (services: unknown): NonNullable<Saved['nodes']> =>
+  (((services ?? {}) as Saved).nodes ?? []).filter(({ error }) => error !== undefined)
 
 /** @throws {BackupError} `bad-request` if a kind is both included and omitted */
 export function checkChoice(included: readonly string[], omitted: readonly string[]): void {

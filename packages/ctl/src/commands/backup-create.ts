@@ -47,7 +47,7 @@ export const command: Command = {
       ...(backup.isComplete ? [] : [`it lacks content of ${counted(backup.missingCount, 'pin')}`]),
       ...omitted.map(
         (omission) =>
-          `it leaves out ${layoutOmission(omission)}. To save them, back up from a server, as an admin, into an encrypted target. To do without them, add --omit names`
+          `it leaves out ${layoutOmission(omission)}. To save them, ${omission.kind === 'names' ? 'back up from a server, as an admin, into an encrypted target' : 'back up again when the node is back'}. To do without them, add --omit ${omission.kind}`
       )
     ]
     if (problems.length > 0)

@@ -6,7 +6,7 @@
 
 import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
-import type { ServiceConfig } from '@quorate/config'
+import type { NodeServices, ServiceConfig } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type {
@@ -178,6 +178,8 @@ export interface PeerParts extends Omit<CorePeer, 'api'> {
   readonly denyList: DenyListSource
   readonly denyFiles: { statuses(): readonly WorkerStatus[]; unusable(): readonly string[] }
   readonly services: SavedServices
+  /** Returns the services that the catalog has of another node, even if that node is down. */
+  readonly publishedServices: (peer: PeerIdString) => Promise<NodeServices | undefined>
   /** Returns whether this peer is a storing member, which may not change the cluster. */
   readonly onlyStores: () => boolean
   /** Time to live of a metric's value at the servers. */

@@ -121,6 +121,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
         holdsPins: true,
         monitor,
         report: async () => ({ alerts: [], names: [], metrics: [] }),
+        lastServices: async () => undefined,
         missingCopiesCount: () => undefined,
         leader: () => 'a',
         mover: () => assert.fail('not used')

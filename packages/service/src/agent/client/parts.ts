@@ -115,6 +115,10 @@ export async function openClientParts(
       holdsPins,
       monitor: new MetricStore({ members: () => members.ids() }),
       report,
+      lastServices: async (peer) => {
+        await services.refresh()
+        return services.valueOf(peer)
+      },
       missingCopiesCount: () => undefined,
       leader,
       followPins: createFollowPins(link),

@@ -142,6 +142,7 @@ export async function openServerParts(
       foundingId: () => server.founding.known()?.id,
       onPing: (peer, value) => server.members.noteNode(peer, parsePing(value)?.node),
       monitor,
+      lastServices: async (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
       report: async (metric) => ({
         alerts: alerts.list(),
         names: monitor.names(),

@@ -63,6 +63,8 @@ export interface RoleComponents
   readonly onPing?: (peer: PeerIdString, value: string) => void
   readonly monitor: MetricStore
   readonly report: ClusterHealth['report']
+  /** Returns the last value of a node's `services` metric, even if the node is down. */
+  readonly lastServices: (peer: PeerIdString) => Promise<string | undefined>
   /** Informers in addition to the ones that every peer has. */
   readonly informers?: readonly Informer[]
   /** Returns the number of pins that have too few copies, or undefined if this peer is not the leader. */

@@ -8,6 +8,7 @@ import type { Workers } from '../../api/operations/workers.ts'
 import { answerIpfsKeyUsers } from '../../cluster/members/ipfs-key-users.ts'
 import { PeerDirectory } from '../../cluster/members/peer-directory.ts'
 import { createPeerHealth } from '../../cluster/monitor/health.ts'
+import { readServices } from '../../cluster/monitor/informers/services.ts'
 import { Copies } from '../../content/upload/copies.ts'
 import type { PeerParts } from '../../features/feature.ts'
 import type { FeatureApi } from '../../features/index.ts'
@@ -97,6 +98,7 @@ export function createCore(
     resolver: ipfs.names,
     denyFiles,
     services: savedServicesOf(registry),
+    publishedServices: async (peer) => readServices(await sources.lastServices(peer)),
     onlyStores,
     metricTtlMs: metricTtlMs(config),
     refreshMetric,

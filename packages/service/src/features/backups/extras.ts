@@ -92,7 +92,9 @@ export class Extras {
           return saved.services.length + saved.checks.length === 0 ? [] : [{ id, name, ...saved }]
         } catch (error) {
           signal.throwIfAborted()
-          return [{ id, name, services: [], checks: [], error: errorMessage(error) }]
+          // The catalog knows the services of the node, but not how they were defined.
+          const unsaved = (await this.#peer.publishedServices(id))?.services.length ?? 0
+          return [{ id, name, services: [], checks: [], error: errorMessage(error), unsaved }]
         }
       })
     )

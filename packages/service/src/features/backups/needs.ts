@@ -18,6 +18,7 @@ export type Peer = Pick<
   | 'ipfsNodeOf'
   | 'denyList'
   | 'services'
+  | 'publishedServices'
   | 'metricTtlMs'
   | 'refreshMetric'
   | 'loggerFor'

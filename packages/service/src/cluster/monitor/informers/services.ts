@@ -20,6 +20,10 @@ const schema = z.object({
   meta: metaSchema.optional()
 })
 
+/** Returns undefined if the value of a `services` metric is missing or invalid. */
+export const readServices = (value: string | undefined): NodeServices | undefined =>
+  orUndefined(() => schema.parse(JSON.parse(value ?? '')))
+
 export function createServicesInformer(source: { published(): NodeServices }, ttlMs: number): Informer {
   return {
     name: SERVICES_METRIC,
@@ -49,7 +53,7 @@ export function createServicesReader(lastValue: (peer: PeerIdString) => string |
     }
     let known = read.get(peer)
     if (known?.value !== value) {
-      known = { value, services: orUndefined(() => schema.parse(JSON.parse(value))) }
+      known = { value, services: readServices(value) }
       read.set(peer, known)
     }
     return known.services
