@@ -54,6 +54,15 @@ it('replaces holders that the allocator has passed over', async (t) => {
   assert.deepEqual([summary(pin), pin.allocations], [KEPT, PEERS.slice(0, 2)])
 })
 
+it('refuses one replication factor that contradicts the other, instead of resetting the other', async (t) => {
+  const { pins } = await open(t)
+  await pins.pin(cid, options({ replicationFactorMin: 3, replicationFactorMax: 4 }))
+  const change = (max: number) =>
+    pins.pin(cid, options({ replicationFactorMax: max }), { stated: ['replicationFactorMax'] })
+  await assert.rejects(change(2), /larger than max: 3 > 2/)
+  assert.equal((await change(3)).replicationFactorMin, 3)
+})
+
 it('gives new shards the copies of the old ones, and lets a request change a sharded root', async (t) => {
   const server = await open(t)
   const root = await server.addSharded(fileOf(6), { name: 'mine', metadata: { team: 'web' }, ...copies(2) })

@@ -153,22 +153,11 @@ export const hasSameFactors = (a: ReplicationDefaults, b: ReplicationDefaults): 
  * metadata of both is merged.
  */
 export function mergeOptions(existing: PinOptions, options: PinOptions, stated: readonly PinOptionName[]): PinOptions {
-  const merged: PinOptions = {
+  return {
     ...existing,
     ...Object.fromEntries(stated.map((name) => [name, options[name]])),
     ...(stated.includes('private') && { isForeign: options.isForeign }),
     metadata: { ...existing.metadata, ...options.metadata }
-  }
-  const { replicationFactorMin: min, replicationFactorMax: max } = merged
-  const statesFactor = stated.some((name) => name.startsWith('replicationFactor'))
-  if (!statesFactor || (min === -1 ? max === -1 : min > 0 && min <= max)) return merged
-  // The request sets only one replication factor, and the result is invalid: for example, the new minimum exceeds the
-  // existing pin's maximum. Take both factors from the request. The omitted factor is 0 there, which selects this
-  // peer's default.
-  return {
-    ...merged,
-    replicationFactorMin: options.replicationFactorMin,
-    replicationFactorMax: options.replicationFactorMax
   }
 }
 
