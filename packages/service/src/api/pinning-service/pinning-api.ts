@@ -234,8 +234,12 @@ class PinRoutes {
     const pin = await updatingPin(peer, old, { signal, by }, async (replaced) => {
       if (replaced === undefined) throw new PinNotFoundError()
       if (cid !== old && !isOwner) refuseProtected(replaced)
+      // This API cannot state the number of copies, so a pin that is only renamed keeps its own.
+      const { replicationFactorMin, replicationFactorMax } = replaced
       const named =
-        cid === old ? options : { ...(await keepingName(cid, options, call)), pinUpdate: isOwner ? undefined : old }
+        cid === old
+          ? { ...options, replicationFactorMin, replicationFactorMax }
+          : { ...(await keepingName(cid, options, call)), pinUpdate: isOwner ? undefined : old }
       const replaces = cid === old ? undefined : old
       return await withWarning((warn) => peer.pins.pin(cid, named, { signal, replaces, by, warn }))
     })

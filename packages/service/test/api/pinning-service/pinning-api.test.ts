@@ -101,6 +101,15 @@ describe('the Pinning Service API', () => {
     pins.clear()
   })
 
+  it('keeps the copies of a pin that is replaced by itself', async () => {
+    const cid = newCid()
+    pins.set(cid, { ...examplePin, cid, replicationFactorMin: 3, replicationFactorMax: 4 })
+    await call('POST', `/pins/${cid}`, { cid, name: 'new' })
+    const { name, replicationFactorMin, replicationFactorMax } = find(cid)
+    assert.deepEqual([name, replicationFactorMin, replicationFactorMax], ['new', 3, 4])
+    pins.clear()
+  })
+
   it('replaces a pin, and removes the old one', async () => {
     const [old, next] = [newCid(), newCid()]
     await call('POST', '/pins', { cid: old })
