@@ -25,5 +25,5 @@ export type Peer = Pick<
 >
 export type Server = Pick<
   ServerParts,
-  'raft' | 'keptContent' | 'consensus' | 'state' | 'pins' | 'shards' | 'privacy' | 'isLeader' | 'checks'
+  'keptContent' | 'consensus' | 'state' | 'pins' | 'shards' | 'privacy' | 'isLeader' | 'checks'
 >

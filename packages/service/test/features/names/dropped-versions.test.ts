@@ -3,13 +3,16 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { defaultPinOptions, type NameVersions, publishVersionQuery, versionLimits } from '@quorate/client/api'
+import { ownedId } from '../../../src/features/names/own/labels.ts'
 import { saveSeries } from '../../../src/features/names/versions/saved-series.ts'
 import { emptySeries } from '../../../src/features/names/versions/series-writer.ts'
-import { withVersion } from '../../../src/features/names/versions/version-list.ts'
+import { droppedBy, withVersion } from '../../../src/features/names/versions/version-list.ts'
+import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
 import { OldEntries } from '../../../src/pins/trash/old-entries.ts'
 import { silent, until } from '../../cluster/consensus/fakes.ts'
 import { HOUR_MS, openState } from '../../pins/single-server.ts'
 import { testCid } from '../../state/fixtures.ts'
+import { NO_LIMITS } from '../../state/owner-fixtures.ts'
 import { a, b, c, d, openWithSeries } from './with-series.ts'
 
 const DAY_MS = 24 * HOUR_MS
@@ -78,6 +81,21 @@ it('keeps the number of a protected version, until it is no longer protected', a
   assert.deepEqual(numbers(await publish(c)), ['3,1', '2'])
   await pins.protect(a, false)
   assert.deepEqual(numbers(await publish(d)), ['4', '3,2,1'])
+})
+
+it("keeps an owner's protected version only if nobody else has the content", async (t) => {
+  const server = await open(t)
+  const { state, pins } = server
+  const owners = new OwnerLog(server)
+  await owners.create('ann', NO_LIMITS, 1)
+  for (const cid of [a, b]) {
+    await owners.claim('ann', [{ pin: { ...(await pins.plan(defaultPinOptions)), cid }, bytes: 10 }])
+    await pins.protect(cid, true)
+  }
+  await pins.pin(b, defaultPinOptions)
+  const versions = [b, a].map((cid, at) => ({ number: 2 - at, cid, atMs: 0, by: '' }))
+  const series = { ...emptySeries(ownedId({ id: 'key', label: 'ann/blog' }), 1), versions }
+  assert.deepEqual(await droppedBy(state, series, { cid: c, keep: 1 }), [versions[0]])
 })
 
 it('lists a restored version again, also in a backup and after 30 days', async (t) => {

@@ -23,7 +23,7 @@ export function createSeries(
   const { measure, stop } = measuredFollows(api)
   const versions = new LocalVersions(writer, ownNames, {
     keepsRemoved: () => policy.keepRemovedMs > 0,
-    remembers: () => server.raft.status().level >= SAFE_DEFAULTS_LEVEL,
+    remembers: () => server.consensus.hasLevel(SAFE_DEFAULTS_LEVEL),
     content: server.keptContent
   })
   // A name that is restored at once must not find its old list. If this fails, the leader removes the list later.

@@ -2,9 +2,10 @@
 
 import { ApiError, type CidString, versionLimits } from '@quorate/client/api'
 import type { VersionSwitch } from '@quorate/ports'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, ownerIn } from '@quorate/rules'
 import { type DroppedState, plainPinOf, standingsOf } from '../../../state/names/dropped-versions.ts'
 import { asFormer, type FormerVersion, type Series, type Version } from '../../../state/names/series.ts'
+import { type ClaimedPin, ownerOf } from '../../../state/pins/claims.ts'
 import { MAX_BY_LENGTH } from '../../../state/pins/removed-pin.ts'
 import { replaced } from './series-writer.ts'
 
@@ -17,7 +18,12 @@ export const newestFirst = (a: { readonly number: number }, b: { readonly number
 export async function droppedBy(state: DroppedState, series: Series, { cid, keep }: Publication): Promise<Version[]> {
   const older = series.versions.filter((other) => other.cid !== cid).slice((keep || series.keep) - 1)
   const claimed = await Array.fromAsync(older, (version) => state.claims(version.cid))
-  return older.filter((_version, at) => claimed[at]?.pin.protected !== true)
+  const owner = ownerIn(series.id)
+  // An owner must not learn that the same content is protected for somebody else, or be charged for that.
+  const stays = (all: ClaimedPin | undefined): boolean =>
+    all?.pin.protected === true &&
+    (owner === undefined || all.claims.every(({ claimant }) => ownerOf(claimant) === owner))
+  return older.filter((_version, at) => !stays(claimed[at]))
 }
 
 /**
