@@ -1,6 +1,6 @@
 /**
  * Makes `pin/add` and `pin/update` wait for the content, because Kubo's clients take their success as proof that it is
- * stored. An owner's pins wait in `limited-parts.ts` instead. Used by `pin-commands.ts`.
+ * stored. An owner's pins wait in `limited-parts.ts` instead. Used by `pin-commands.ts` and `storing.ts`.
  */
 
 import { Backoff, Deadline, fallbackOn, pause, pauseOrThrow } from '@quorate/base'
@@ -10,6 +10,8 @@ import { builtInBytes, parseCid } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
 import type { CommandParts, ProxyCall } from './commands.ts'
 import { walkMembers } from './walk-members.ts'
+
+type WaitingCall = Pick<ProxyCall, 'signal' | 'allowance' | 'guard'>
 
 /** The first and the longest interval at which a pending pin is polled. */
 export const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [10, 500]
@@ -61,8 +63,8 @@ export async function awaitRoot(
 export async function awaitCopies(
   { peer, owned }: CommandParts,
   cid: CidString,
-  call: ProxyCall,
-  wasDirect: boolean
+  call: WaitingCall,
+  wasDirect = false
 ): Promise<void> {
   if (owned !== undefined) return
   const { signal } = call
@@ -79,7 +81,7 @@ export async function awaitCopies(
   }
 }
 
-async function isComplete(peer: ClusterPeer, cid: CidString, call: ProxyCall): Promise<boolean> {
+async function isComplete(peer: ClusterPeer, cid: CidString, call: WaitingCall): Promise<boolean> {
   for await (const { isAbsent } of walkMembers(peer, [parseCid(cid)], call, { readsAll: true })) {
     if (isAbsent) return false
     call.allowance?.advance?.()

@@ -11,6 +11,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { type CommandParts, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { flag, integer, text } from './options.ts'
+import { awaitCopies } from './pin-waiting.ts'
 
 const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }
 
@@ -74,14 +75,15 @@ export function cidOf(bytes: Uint8Array, codec: number, hash: HashFunction, leng
  * peer.
  */
 export async function storeBlock(
-  { peer, connector }: CommandParts,
+  parts: CommandParts,
   { cid, bytes }: { readonly cid: CID; readonly bytes: Uint8Array },
   isPinned: boolean,
   signal: AbortSignal,
   isPublic = true
 ): Promise<void> {
-  // Throw if the block's links cannot be decoded, because no peer could ever complete its pin.
-  if (isPinned) packedLinksOf(cid, bytes)
+  const { peer, connector } = parts
+  // This throws if the block's links cannot be decoded, because no peer could ever complete its pin.
+  const isWhole = isPinned && packedLinksOf(cid, bytes).length === 0
   const { owned } = peer.content
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal, isPublic })
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic })
@@ -89,6 +91,8 @@ export async function storeBlock(
     if (isPinned)
       await peer.pins.pin(cid.toString(), { ...defaultPinOptions, private: false }, { signal, upload: 'keep-name' })
     else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
+    // A block with links cannot wait, because the caller may send the blocks below it later.
+    if (isWhole) await awaitCopies(parts, cid.toString(), { signal })
   } finally {
     stored.release()
   }

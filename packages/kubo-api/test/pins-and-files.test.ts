@@ -19,6 +19,7 @@ import { pinCommands } from '../src/pin-commands.ts'
 import { pinListCommands } from '../src/pin-lists.ts'
 import { argumentsOf, readCall } from '../src/read-call.ts'
 import { blocksOf } from '../src/reading.ts'
+import { storeBlock } from '../src/storing.ts'
 
 const blocks = new Map<string, Uint8Array>()
 const pins = new Map<string, Pin>()
@@ -148,6 +149,16 @@ describe("the proxy's commands for pins", () => {
     copiesOf.mock.mockImplementationOnce(async () => put(RAW, Buffer.from('late')).then(() => ({ type: 'reached' })), 2)
     await text(`pin/add?arg=${above}`)
     assert.equal(copiesOf.mock.callCount(), 3)
+  })
+
+  it('waits for the copies of a pinned block, unless it has links', async (t) => {
+    const steps: string[] = []
+    const putBlocks = async () => ({ release: () => steps.push('released') })
+    const parts = { peer, connector: { putBlocks } as unknown as IpfsConnector }
+    t.mock.method(peer.pins, 'pin', async () => examplePin)
+    t.mock.method(peer, 'copiesOf', async () => ({ type: steps.push('asked') < 2 ? 'waiting' : 'reached' }))
+    for (const cid of [leaf, broken]) await storeBlock(parts, { cid, bytes: blocks.get(String(cid))! }, true, t.signal)
+    assert.deepEqual(steps, ['asked', 'asked', 'released', 'released'])
   })
 
   it('verifies pins by their blocks', async () => {
