@@ -64,6 +64,7 @@ export async function uploadInParts(
     pin,
     local: options.local === true,
     noPin: false,
+    allowFewerCopies: true,
     defaultName: undefined
   })
   try {

@@ -54,9 +54,9 @@ export async function* addInParts(context: AddContext, request: AddRequest): Asy
     return new encoder.UnixfsWriter(read) && { ...read, progress: false }
   })
   for (let count = 0; options !== undefined && count < MAX_BEGINNINGS; count++) {
-    const { local, noPin, autoName } = options
+    const { local, noPin, allowFewerCopies, autoName } = options
     const pin = { ...defaultPinOptions, ...request.options }
-    const query = { pin, local, noPin, defaultName: autoName ? name : undefined }
+    const query = { pin, local, noPin, allowFewerCopies, defaultName: autoName ? name : undefined }
     const upload = await client.uploads.begin(query, { signal }).catch((error: unknown) => {
       // IPFS Cluster and proxies refuse in different ways. Any real cause refuses the whole upload too.
       if (!(error instanceof ApiError) || (error.status >= 500 && error.code !== 'too-many-streams')) throw error

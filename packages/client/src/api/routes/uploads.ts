@@ -9,12 +9,14 @@ import type { QueryCodec } from '../query.ts'
 import type { ParamsCodec } from '../route.ts'
 import { nothing, objectOf, route } from './declare.ts'
 import { addParameters, pinParameters } from './parameters.ts'
-import { queryFlag, queryInteger, queryOf, queryOptional } from './query-of.ts'
+import { queryFlag, queryInteger, queryOf, queryOptional, unlessAbsent } from './query-of.ts'
 
 export interface UploadQuery {
   readonly pin: PinOptions
   readonly local: boolean
   readonly noPin: boolean
+  /** As in `AddOptions`. */
+  readonly allowFewerCopies?: boolean | undefined
   /** Names the pin unless `pin` has a name, or the content is pinned under one. */
   readonly defaultName: string | undefined
 }
@@ -22,6 +24,7 @@ export interface UploadQuery {
 const ownQuery = queryOf<Omit<UploadQuery, 'pin'>>({
   local: queryFlag('local'),
   noPin: queryFlag('no-pin'),
+  allowFewerCopies: unlessAbsent(queryFlag('allow-fewer-copies')),
   defaultName: queryOptional('default-name', String)
 })
 const parameters = [...pinParameters.filter((name) => addParameters.includes(name)), ...Object.keys(ownQuery.types)]

@@ -22,6 +22,7 @@ import { BlockQueue } from '@quorate/ipfs/import'
 import type { ContentApi, EncodedUpload } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { FrameGroups } from './frames.ts'
+import { withEnoughCopies } from './routes/add.ts'
 
 export interface PartedUploadInit {
   readonly content: Pick<ContentApi, 'add'>
@@ -65,7 +66,9 @@ export class PartedUpload {
       }
     }
     signal.addEventListener('abort', () => this.#queue.fail(signal.reason))
-    const outputs = withRootWarning((warn) => content.add(ReadableStream.from([]), options, { signal, warn, encoded }))
+    const outputs = withRootWarning((warn) =>
+      withEnoughCopies(content.add(ReadableStream.from([]), options, { signal, warn, encoded }), options)
+    )
     this.holders = holders.promise
     this.result = Array.fromAsync(outputs).then(
       (all) => all.at(-1) ?? Promise.reject(new Error('the upload has no root'))

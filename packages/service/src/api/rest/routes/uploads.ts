@@ -93,10 +93,10 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
     // With another account than its requests have, the upload would pause to let its own parts pass.
     const share = requestBudget.open(memoryBySignal.get(own)?.account.name || undefined)
     memoryBySignal.set(signal, share)
-    const { pin, local, noPin, defaultName } = query
+    const { pin, defaultName, ...flags } = query
     const upload = new PartedUpload({
       content: peerFor(parts.peer, sender).content,
-      options: { ...defaultAddOptions, ...pin, local, noPin, autoName: defaultName !== undefined },
+      options: { ...defaultAddOptions, ...pin, ...flags, autoName: defaultName !== undefined },
       defaultName: defaultName ?? '',
       denyList: parts.denyList,
       pace: pacerOf(share, signal),
