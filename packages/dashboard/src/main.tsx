@@ -13,7 +13,6 @@ import { DropZone } from './file-input.tsx'
 import { later } from './later.tsx'
 import { connection, connectionError, hasFiles, overview, start, summary } from './live.ts'
 import { Overview } from './overview.tsx'
-import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
 import { isOperator, may, needsToken } from './session.ts'
 import { SignIn, User } from './sign-in.tsx'
@@ -28,7 +27,7 @@ interface PageEntry {
 
 const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
   overview: { title: 'Overview', Page: Overview, isAllowed: isOperator },
-  pins: { title: 'Pins', Page: Pins, isAllowed: () => may(routes.search) },
+  pins: { title: 'Pins', Page: later('Pins'), isAllowed: () => may(routes.search) },
   files: { title: 'Files', Page: later('Files'), isAllowed: () => may(routes.filesList) },
   names: { title: 'Names', Page: later('Names'), isAllowed: () => may(routes.names) },
   trash: { title: 'Trash', Page: later('Trash'), isAllowed: () => may(routes.removedPins) },

@@ -5,18 +5,16 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, DialogButton, DialogOutlet, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
-import { later } from './later.tsx'
 import { overview } from './live.ts'
 import { asSentence, Field, Filters } from './parts.tsx'
+import { PinBrowser } from './pin-browser.tsx'
+import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
 import { type Selection, SelectionBar } from './pin-selection.tsx'
 import { go, route, searchIn } from './route.ts'
 import { may } from './session.ts'
 import { Usage } from './usage.tsx'
-
-const PinBrowser = later('PinBrowser')
-const PinDetails = later('PinDetails', 'div')
 
 export const Pins = () => (route.value.cid !== '' && route.value.path !== '' ? <PinBrowser /> : <PinOverview />)
 
