@@ -95,7 +95,7 @@ describe('a client that says what it likes', () => {
     const { name } = rpcMethods.cluster.follow
     const following = client.call(server, RPC_PROTOCOL, name, writePayload({ takesTokenChanges: true }), 60_000)
     const ended = assert.rejects(following, { code: 'forbidden' })
-    const { code, stderr } = await server.ctl('peers', 'rm', client.id)
+    const { code, stderr } = await server.ctl('peers', 'rm', '--allow-loss', client.id)
     assert.equal(code, 0, stderr)
     await ended
     await assert.rejects(client.callRpc(server, rpcMethods.pins.get, { cid: absentCid(), after: 0 }), refused)

@@ -13,7 +13,7 @@ describe('completion', () => {
     assert.deepEqual(await complete('pee'), ['peers'])
     assert.deepEqual(await complete('--enc', 'json', 'pin', 'up'), ['update'])
     assert.ok((await complete('pin', '')).includes('import'))
-    assert.deepEqual(await complete('pin', 'add', '--repl'), [
+    assert.deepEqual(await complete('pin', 'add', '--repli'), [
       '--replication',
       '--replication-max',
       '--replication-min'

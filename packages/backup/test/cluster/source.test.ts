@@ -57,7 +57,12 @@ for (const refused of ['series', 'owners', 'names'])
     const answer = (call: string): string[] => (call === refused ? assert.fail(refusal) : [call])
     const pinset = { cluster: 'test', index: 1, count: 0, version: 'v', lines: () => [], close: async () => undefined }
     const client = {
-      backup: { series: () => answer('series'), owners: () => answer('owners'), pinset: async () => pinset },
+      backup: {
+        series: () => answer('series'),
+        owners: () => answer('owners'),
+        pinset: async () => pinset,
+        extra: async () => ({})
+      },
       names: { list: async () => answer('names') }
     } as unknown as QuorateClient
     const components = { source: clusterSource(client), target: new MemoryTarget() }

@@ -82,7 +82,10 @@ describe('a DAG', () => {
         getBlock: async (cid: string, { isLocal = false }) =>
           [...local, ...(isLocal ? [] : remote)].find((each) => each.cid === cid)?.bytes ??
           Promise.reject(isLocal ? new IpfsRequestError(cid, 'not-found') : new Error('no peer sends it')),
-        embedded: { hasStored: async (cid: unknown) => indexed.some((each) => each.cid === String(cid)) }
+        embedded: {
+          hasStored: async (cid: unknown) => indexed.some((each) => each.cid === String(cid)),
+          findNear: async () => []
+        }
       }
       const others = new MultihashSet()
       for (const { cid } of kept) others.add(parseCid(cid))
