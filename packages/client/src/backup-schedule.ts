@@ -220,7 +220,9 @@ function leftOutOf(servers: readonly BackupRecord[], maker: PeerIdString | undef
   })
 }
 
-/** Whether a server's backups cannot have the keys of the cluster's names, and its configuration does not ask for that. */
+/**
+ * Whether a server's backups cannot have the keys of the cluster's names, and its configuration does not ask for that.
+ */
 export const backupsLackKeys = ({ servers, leftOut }: BackupSchedule): boolean =>
   servers.some(
     ({ peer, includes }) =>

@@ -138,7 +138,9 @@ const SAFEGUARDS = [
 
 export const isSafeguard = (key: string): boolean => SAFEGUARDS.includes(key)
 
-/** The problem of a key or variable that must not be ignored, because it was probably meant as the safeguard `meant`. */
+/**
+ * The problem of a key or variable that must not be ignored, because it was probably meant as the safeguard `meant`.
+ */
 export const missedSafeguard = (path: string, meant: string): ConfigProblem => ({
   path,
   value: undefined,

@@ -1,4 +1,6 @@
-/** Keeps `peers rm` and `force-leave` from removing a peer that is down while it may have the only copy of something. */
+/**
+ * Keeps `peers rm` and `force-leave` from removing a peer that is down while it may have the only copy of something.
+ */
 
 import { hasTreeMark, isMarkedByUser, treeMark } from '@quorate/client/api'
 import type { Arguments } from './arguments.ts'

@@ -1,11 +1,13 @@
-/** Repeats the upload of `add` if a file changes while it is read, and hides the lines that a repetition yields twice. */
+/**
+ * Repeats the upload of `add` if a file changes while it is read, and hides the lines that a repetition yields twice.
+ */
 
 import { crc32 } from 'node:zlib'
 import type { AddedOutput } from '@quorate/client'
 import { beforeRereading } from './local-file.ts'
 
 /**
- * @param upload - yields `again` when it begins anew for reasons of its own
+ * @param upload - yields `again` when it begins again for reasons of its own
  * @param canRepeat - false if a source, such as a pipe, can be read only once
  */
 export async function* repeatUpload(

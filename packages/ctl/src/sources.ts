@@ -173,8 +173,8 @@ export async function measureSources(
 }
 
 /**
- * Yields the parts of the upload for the given paths and URLs. A small file that changes is read again here. For a large
- * one, the caller repeats the upload.
+ * Yields the parts of the upload for the given paths and URLs. A small file that changes is read again here. For a
+ * large one, the caller repeats the upload.
  *
  * @throws {CtlError} for the invalid paths that {@link measureSources} rejects, and if something cannot be read
  * @throws {FileChangedError} from the content of a file that is rewritten, before that content ends

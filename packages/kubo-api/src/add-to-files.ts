@@ -52,8 +52,8 @@ export async function* addToFiles(
   if (other !== undefined) throw new BadRequestError(`${other} and to-files options are not compatible`)
   const top: TopEntry[] = []
   if (kubo === undefined) {
-    // The pin of an upload publishes it. So in a private tree the pin is made afterwards, like that of a snapshot: it is
-    // private, unless the content is public already.
+    // The pin of an upload publishes it. So in a private tree the pin is made afterwards, like that of a snapshot: it
+    // is private, unless the content is public already.
     const pinsLater = !options.noPin && !(await peer.files.state({ signal })).isPublic
     const editsFor = (entries: readonly TopEntry[]) => {
       for (const entry of entries) top.push(entry)

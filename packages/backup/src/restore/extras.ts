@@ -48,7 +48,9 @@ export class ExtrasRestore {
     return plan
   }
 
-  /** Restores one kind if that is planned, and records what the cluster lacks afterwards. @returns notes for the user */
+  /**
+   * Restores one kind if that is planned, and records what the cluster lacks afterwards. @returns notes for the user
+   */
   async run(kind: ExtraKind, signal: AbortSignal): Promise<readonly string[]> {
     const source = this.#sources.get(kind)
     if (source === undefined) {

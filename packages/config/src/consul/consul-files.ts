@@ -176,8 +176,8 @@ const PROTECTING_KEYS = [
 ]
 
 /**
- * Returns the protecting key that an unknown key was probably meant as. That is one of Consul's, or one of Quorate's own
- * that stands outside of its section, or in a section with a misspelt name.
+ * Returns the protecting key that an unknown key was probably meant as. That is one of Consul's, or one of Quorate's
+ * own that stands outside of its section, or in a section with a misspelt name.
  */
 function meantSafeguard(key: string, value: JsonValue): string | undefined {
   const supported = [...optionKeys.keys(), ...addressKeys]

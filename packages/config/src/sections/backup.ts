@@ -104,7 +104,9 @@ export type BackupSection = Values<typeof backupShape>
 const isEncrypted = ({ password, passwordFile, identityFile }: BackupSection): boolean =>
   [password, passwordFile, identityFile].some(Boolean)
 
-/** Lists what the scheduled backups include in addition to the pins and their content, and what they omit on purpose. */
+/**
+ * Lists what the scheduled backups include in addition to the pins and their content, and what they omit on purpose.
+ */
 export function contentsOf(section: BackupSection): { includes: BackupContent[]; omits: BackupContent[] } {
   const chosen = { names: section.withNames, services: section.withServices, tokens: section.withTokens }
   const kinds = Object.keys(chosen) as BackupContent[]

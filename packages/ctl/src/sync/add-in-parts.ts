@@ -41,7 +41,9 @@ export interface AddRequest {
   readonly firstBytes?: number | undefined
 }
 
-/** Has the same results as `QuorateClient.add`, which it uses if the peer takes no parts. `again` marks a new beginning. */
+/**
+ * Has the same results as `QuorateClient.add`, which it uses if the peer takes no parts. `again` marks a new beginning.
+ */
 export async function* addInParts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput | 'again'> {
   const { client, signal } = context
   const { open, name, onUpload } = request

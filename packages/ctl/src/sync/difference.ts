@@ -285,7 +285,10 @@ export class Difference {
     )
   }
 
-  /** Drops the first blocks of files that could not be read to their end, or that changed meanwhile. The peer would refuse them. */
+  /**
+   * Drops the first blocks of files that could not be read to their end, or that changed meanwhile. The peer would
+   * refuse them.
+   */
   #dropUnlinked(): void {
     const { local } = this.#init
     if (!local.hasStrays) return

@@ -10,8 +10,8 @@ export interface RepoGcOptions extends AbortOptions {
    */
   readonly collectUnknown?: boolean | undefined
   /**
-   * Set if only space is needed. The embedded node then spares the packs with little garbage, so bytes of deleted blocks
-   * may stay on the disk.
+   * Set if only space is needed. The embedded node then spares the packs with little garbage, so bytes of deleted
+   * blocks may stay on the disk.
    */
   readonly isForSpace?: boolean | undefined
 }

@@ -285,7 +285,9 @@ class PinRoutes {
   }
 }
 
-/** The options that a pin of this API sets. It is recursive and permanent. An existing pin keeps its number of copies. */
+/**
+ * The options that a pin of this API sets. It is recursive and permanent. An existing pin keeps its number of copies.
+ */
 const STATED = ['name', 'metadata', 'origins', 'mode', 'expireAtMs'] as const
 
 /**

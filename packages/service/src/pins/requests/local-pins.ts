@@ -220,7 +220,9 @@ export class LocalPins implements Pins {
     return merged
   }
 
-  /** For 0.26.0: it cannot merge an upload while it applies the command, so this server merges it with what it knows. */
+  /**
+   * For 0.26.0: it cannot merge an upload while it applies the command, so this server merges it with what it knows.
+   */
   #mergesHere(upload: UploadMerge | undefined): boolean {
     return upload !== undefined && !this.#parts.consensus.hasLevel(SAFE_DEFAULTS_LEVEL)
   }

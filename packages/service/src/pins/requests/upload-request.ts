@@ -7,7 +7,8 @@ import { strengthened } from '../../state/pins/upload-merge.ts'
 
 /**
  * Returns the options that a new claim takes over from the pin of a version, a follow or a mirror. The expiry is left
- * out, because the new claim must not expire with the others. It must not keep the link of a mirrored share alive either.
+ * out, because the new claim must not expire with the others. It must not keep the link of a mirrored share alive
+ * either.
  */
 export function takenOver(existing: Pin): Pin {
   const inherited = inheritedMetadata(existing)

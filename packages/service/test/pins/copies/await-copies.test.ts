@@ -74,7 +74,7 @@ describe('the wait for several copies', () => {
       },
       onStatus: (...status) => heard.push(status)
     })
-    assert.deepEqual([heard, last?.aborted], [[['a', undefined]], true])
+    assert.deepEqual([heard, last?.aborted], [[['a', undefined, false]], true])
   })
 
   it('tests the ports after two seconds without a block and then every fifteen, even if a test fails', async (t) => {
