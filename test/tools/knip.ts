@@ -27,7 +27,17 @@ export default {
   // A type in the signature of an export must be exported too.
   ignoreExportsUsedInFile: true,
   // Programs of the system, which tests and benchmarks run, and of the image, which the chart runs.
-  ignoreBinaries: ['age-keygen', 'dig', 'dnsmasq', 'openssl', 'quorate-ctl', 'rclone', 'unshare', 'wirefilter'],
+  ignoreBinaries: [
+    'age-keygen',
+    'dig',
+    'dnsmasq',
+    'getent',
+    'openssl',
+    'quorate-ctl',
+    'rclone',
+    'unshare',
+    'wirefilter'
+  ],
   // The other entries are commands that the manual gives, or files that a test or a build starts by their path.
   workspaces: {
     '.': {

@@ -20,7 +20,7 @@ import {
 import { type Arguments, parseOption } from './arguments.ts'
 import { defaultHost, defaultPort } from './global-options.ts'
 import { CtlError, errorMessage, type Io } from './io.ts'
-import { ReadConfirmation } from './stale-reads.ts'
+import { ReadConfirmation } from './read-confirmation.ts'
 
 export interface Context {
   readonly client: QuorateClient

@@ -1,9 +1,8 @@
 /**
  * Makes the commands that list the cluster's state fail if no majority has confirmed the list, because it may then
- * omit changes that were acknowledged. Used by `command-table.ts` and `context.ts`.
+ * omit changes that were acknowledged. Used by `command-table.ts`.
  */
 
-import { confirmHeader, staleHeader, type Transport } from '@quorate/client'
 import type { Command } from './command.ts'
 import { CtlError, exitCodes } from './io.ts'
 
@@ -20,22 +19,6 @@ const LISTINGS: ReadonlySet<string> = new Set([
   'status',
   'token ls'
 ])
-
-/** Asks the peer to confirm the reads of one command, and notes whether it could. */
-export class ReadConfirmation {
-  isWanted = false
-  hasFailed = false
-
-  wrap(send: Transport): Transport {
-    return async (request) => {
-      // After one failure, further requests need not wait for a majority.
-      if (!this.isWanted || this.hasFailed) return await send(request)
-      const response = await send({ ...request, headers: { ...request.headers, [confirmHeader]: 'true' } })
-      this.hasFailed ||= response.header(staleHeader) === 'true'
-      return response
-    }
-  }
-}
 
 /** Gives a listing the option `--stale` and its check. Returns any other command unchanged. */
 export function withStaleCheck(name: string, command: Command): Command {

@@ -19,7 +19,7 @@ export const PRIVACY_LEVEL = 16
 export const SAFE_DEFAULTS_LEVEL = 17
 
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = SAFE_DEFAULTS_LEVEL
+export const SUPPORTED_LEVEL = 17
 
 /**
  * The request needs a feature that stays off until every server supports it. Another peer recognizes this error by the
