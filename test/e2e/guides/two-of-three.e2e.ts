@@ -33,7 +33,7 @@ async function useFeatures(peers: readonly Daemon[], name: string): Promise<void
   await peer.client.protect(cid)
   await peer.client.unprotect(cid)
   await peer.client.unpin(cid)
-  await collectAll(peers)
+  await collectAll(peers, peers.length > 1)
   await ctl('pin', 'restore', cid)
   assert.equal(await ctl('cat', cid), content.toString())
 }

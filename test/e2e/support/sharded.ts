@@ -16,12 +16,17 @@ export async function succeed(peer: Daemon, ...args: string[]): Promise<{ stdout
   return finished
 }
 
-/** Collects garbage on all peers, once they have made every change of the pinset. */
-export async function collectAll(peers: readonly Daemon[]): Promise<void> {
+/**
+ * Collects garbage on all peers, once they have made every change of the pinset.
+ *
+ * @param isOneDown - whether the cluster has a further member, which is down
+ */
+export async function collectAll(peers: readonly Daemon[], isOneDown = false): Promise<void> {
   for (const peer of peers) await Array.fromAsync(peer.client.allocations({ consistency: 'linearizable' }))
   await until('no copy is waiting', async () => {
     const { pinned: _pinned, ...others } = (await peers[0]!.client.statusCount()).copies
     return Object.values(others).every((count) => count === 0)
   })
-  await succeed(peers[0]!, 'ipfs', 'gc')
+  const { code, stderr } = await peers[0]!.ctl('ipfs', 'gc')
+  assert.equal(code, isOneDown ? 4 : 0, stderr)
 }
