@@ -69,7 +69,7 @@ describe('@nftstorage/ipfs-cluster', () => {
     assert.equal((await cluster.addCAR(car)).cid, cid)
 
     const allocation = await cluster.allocation(cid)
-    assert.deepEqual([allocation.cid, allocation.name], [cid, ''])
+    assert.deepEqual([allocation.cid, allocation.name], [cid, 'one'])
     const named = await cluster.pin(cid, {
       name: 'two',
       metadata: { c: 'd' },

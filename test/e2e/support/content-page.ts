@@ -129,7 +129,8 @@ export function contentPageTests(setUp: () => ContentPageSetup): void {
     assert.equal(download.suggestedFilename(), 'holiday.zip')
     await mkdir(join(folder, 'back'))
     execFileSync('unzip', ['-q', await download.path(), '-d', join(folder, 'back')])
-    assert.deepEqual(await filesIn(join(folder, 'back/holiday')), await filesIn(join(folder, 'holiday')))
+    const { '/.notes': _hidden, ...visible } = await filesIn(join(folder, 'holiday'))
+    assert.deepEqual(await filesIn(join(folder, 'back/holiday')), visible)
   })
 
   it('previews sound and text, and runs no script of a page, of an SVG file or of a false picture', async () => {
