@@ -138,6 +138,14 @@ describe('WebDAV under faults', () => {
   })
 
   it('answers 507 while the disks are full', async () => {
+    // Without its reserve, a server could not apply the entries that follow the last write, and would answer 503.
+    let last = ''
+    const isIdle = async (): Promise<boolean> => {
+      const previous = last
+      last = (await Array.fromAsync(servers[0]!.client.peersRaft())).map((peer) => peer.appliedIndex).join()
+      return last === previous
+    }
+    await until('the log is idle', isIdle, 60_000, 5000)
     const machines = servers.map(machineOf)
     const { freeBytes } = machines[0]!
     const fill = (bytes: number): void => {
