@@ -222,17 +222,18 @@ it('names an upload after its file, unless a name is given or the pin has one', 
   await server.client.ownerCreate('namer')
   for (const owner of [undefined, 'namer']) {
     const viewer = createClient({ baseUrl: `http://127.0.0.1:${client.apiPort}`, ...(owner && { owner }) })
-    const nameAfter = async (filename: string, query = ''): Promise<string> => {
+    const nameAfter = async (filename: string, query = '', content = 'a named upload'): Promise<string> => {
       const form = new FormData()
-      form.append('file', new Blob(['a named upload']), filename)
+      form.append('file', new Blob([content]), filename)
       const { url } = await client.client.uploadUrl(owner === undefined ? {} : { owner })
       return (await viewer.allocation(await cidOf(await post(url + query, form)))).pin.name
     }
     // The owner uploads what the operators have already pinned, and must not learn their name for it.
     assert.equal(await nameAfter('first.txt'), 'first.txt')
     assert.equal(await nameAfter('second.txt'), 'first.txt')
-    assert.equal(await nameAfter('third.txt', '?name='), '')
-    assert.equal(await nameAfter('fourth.txt', '?name=given'), 'given')
+    assert.equal(await nameAfter('third.txt', '?name=given'), 'first.txt')
+    assert.equal(await nameAfter('fourth.txt', '?name=', 'without a name'), '')
+    assert.equal(await nameAfter('fifth.txt', '?name=given', 'with a name'), 'given')
   }
 })
 
