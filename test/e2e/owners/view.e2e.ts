@@ -129,6 +129,9 @@ async function attempt(peer: Daemon, who: Who, name: string, method: string, tar
     // A slow machine answers before the pin is measured, which changes the next answer.
     if (method === 'POST' && who === 'alice') await settled(who, peer)
     for (const [field, value] of Object.entries(target)) answer = answer.replaceAll(value, `<${field}>`)
+    // A block that has outlasted a collection without a public pin is private.
+    if (target === targets.nobody)
+      answer = answer.replaceAll(/,"private":true|,"warning":"<cid> is pinned privately[^"]*"/g, '')
     for (const word of ['secret', 'bob', ...hidden])
       assert.ok(!answer.includes(word), `${name} shows ${word}: ${answer}`)
     assert.doesNotMatch(answer, /^5|"protected"/, name)

@@ -54,6 +54,8 @@ it('keeps the shards of a protected file that a caller with the role `pin` adds 
   await collectAll(peers)
   assert.deepEqual(await readContent(client, root), content)
   await succeed(client, 'pin', 'unprotect', root)
+  assert.equal((await client.client.allocation(root)).pin.expireAtMs, undefined)
+  await succeed(client, 'pin', 'add', '--expire-in', '5s', root)
   await until('the root has expired with its shards', async () => (await allocationsOf(client)).size === 0)
 })
 
