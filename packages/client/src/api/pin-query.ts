@@ -28,8 +28,8 @@ const parametersOf = {
 } as const
 
 export const pinQuery: QueryCodec<PinQuery> = {
-  read(query) {
-    const options = readPinOptions(query)
+  read(query, nowMs) {
+    const options = readPinOptions(query, nowMs)
     if (!booleanParameter(query, 'merge', false)) return options
     const stated = Object.entries(parametersOf)
       .filter(([, parameters]) => parameters.some((parameter) => query.has(parameter)))
