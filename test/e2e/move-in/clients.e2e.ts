@@ -216,6 +216,7 @@ describe('quorate-ctl', () => {
         const filled = words.map((word) => names[word] ?? word)
         // Both must find the same.
         const prepare = async (): Promise<void> => {
+          if (command === 'pin add') await ours(['pin', 'add', '--replace', '--no-status', names.CID!])
           if (command === 'pin rm') await ours(['pin', 'add', '--no-status', names.CID!])
           if (command === 'ipfs gc') await ours(['ipfs', 'gc'])
         }

@@ -106,7 +106,7 @@ describe('a private cluster', { skip: withoutKubo }, () => {
 
   it('does not serve it after its peer was removed', async () => {
     const cid = await addToServer()
-    const { code, stderr } = await server.ctl('peers', 'rm', member.id)
+    const { code, stderr } = await server.ctl('peers', 'rm', '--allow-loss', member.id)
     assert.equal(code, 0, stderr)
     const nodes = join(server.folder, 'ipfs-nodes.json')
     await until('the server forgets it', async () => !(await readFile(nodes, 'utf8')).includes(member.id))
