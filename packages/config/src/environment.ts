@@ -52,7 +52,7 @@ export const textOf = (env: Environment, name: string): string | undefined => en
  * @param optionOf - for each entry of `env` that really comes from a command-line option, the name of that option.
  *   Messages then name the option instead of the variable
  * @returns the variable or option that overrode each key, messages about the variables that have no effect, and
- *   a problem for each variable that looks like that of a safeguard which is not set
+ *   a problem for each variable that is probably a misspelling of an unset safety key
  */
 export function applyEnvironment(
   document: JsonObject,

@@ -38,7 +38,7 @@ export const shareMarks = { path: 'quorate-share', key: 'quorate-share-key', end
 
 type Metadata = Readonly<Record<string, string>>
 
-/** Whether the pin is that of a share's creator, by its own account. */
+/** Whether the pin of a share has the metadata that marks its creator. This does not verify the key. */
 export const hasShareMarks = ({ cid, metadata }: { readonly cid: string; readonly metadata: Metadata }): boolean =>
   (metadata[shareMarks.path] ?? metadata[shareMarks.key]) !== undefined && readShareId(cid) !== undefined
 

@@ -53,7 +53,7 @@ export async function ownerOf(socket: Socket): Promise<number | undefined> {
   const [from, to] = [unmapped(remoteAddress), unmapped(localAddress)]
   const ends = (inIpv6: boolean): string => `${formatEnd(from, remotePort, inIpv6)} ${formatEnd(to, localPort, inIpv6)}`
   for (let pass = 0; pass < PASSES && isConnected(socket); pass++) {
-    // An IPv6 socket can connect to an IPv4 address, as those of Java do.
+    // Java and other programs connect to an IPv4 address from an IPv6 socket, which is in the other table.
     const uid = (isIPv4(from) ? await ipv4.find(ends(false)) : undefined) ?? (await ipv6.find(ends(true)))
     // After a reset, another account may have connected from the same port, and the row would be that account's.
     if (uid !== undefined) return isConnected(socket) && uid !== unmappedUid() ? uid : undefined
