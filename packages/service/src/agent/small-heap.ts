@@ -22,7 +22,8 @@ const KEPT = ['--max-semi-space-size', '--heap-growing-percent', '--inspect']
 type Start = Pick<NodeJS.Process, 'execPath' | 'execArgv' | 'argv' | 'env'>
 
 /** Whether a command line starts a peer. This is a guess, because the arguments have not been parsed yet. */
-export const runsPeer = (argv: readonly string[]): boolean => argv.includes('daemon') || argv.includes('agent')
+export const runsPeer = (argv: readonly string[]): boolean =>
+  ['daemon', 'join', 'agent'].some((command) => argv.includes(command))
 
 /** Returns the command line for the restart, or undefined if the process must not be restarted. */
 export function argvWithSmallHeap({ execPath, execArgv, argv, env }: Start): readonly string[] | undefined {

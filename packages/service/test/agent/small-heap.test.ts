@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { argvWithSmallHeap } from '../../src/agent/small-heap.ts'
+import { argvWithSmallHeap, runsPeer } from '../../src/agent/small-heap.ts'
 
 const argv = ['/bin/node', '/lib/bin.js', '--config', '/data', 'daemon']
 const child = fileURLToPath(new URL('small-heap-child.ts', import.meta.url))
@@ -15,6 +15,14 @@ describe('the start of a daemon', () => {
   it('is done again with a heap that is kept small, and with all the words that were given', () => {
     const options = ['--max-semi-space-size=16', '--heap-growing-percent=200', '--expose-gc']
     assert.deepEqual(argvWithSmallHeap(start), ['/bin/node', '--conditions=x', ...options, ...argv.slice(1)])
+  })
+
+  it('is recognised in each command that runs a peer', () => {
+    const commands = ['daemon', 'join', 'agent', 'init', 'version']
+    assert.deepEqual(
+      commands.filter((command) => runsPeer(argv.with(-1, command))),
+      ['daemon', 'join', 'agent']
+    )
   })
 
   it('is not done again twice', () => {
