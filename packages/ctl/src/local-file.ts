@@ -21,6 +21,11 @@ const LOOK_MS = 5
 const CHECK_BYTES = 1024 * 1024
 /** A checksum costs half as much as the hash, so it is left out for files that have not changed for this long. */
 const IN_USE_MS = 3_600_000
+/**
+ * A write through a memory map changes the times only if its page has been flushed since the last such write. Linux
+ * flushes a page after about half a minute.
+ */
+const UNFLUSHED_MS = 60_000
 const SECOND = 1_000_000_000n
 
 export class FileChangedError extends CtlError {
@@ -98,6 +103,8 @@ export class LocalFile implements Disposable {
   readonly #limit: number
   /** Whether the file was changed so recently that a further write may leave its times as they are. */
   readonly #isFresh: boolean
+  /** Whether a write through a memory map could fall between two pieces, and leave the times as they are. */
+  readonly #mayBeMapped: boolean
   #bytes = 0
   /** Without a checksum, any change of the file means that it must be read again. */
   #checksum: number | undefined
@@ -116,6 +123,7 @@ export class LocalFile implements Disposable {
     const { size, ctimeNs } = this.stats
     this.#limit = Math.min(Number(size) || Number.POSITIVE_INFINITY, options.maxBytes ?? Number.POSITIVE_INFINITY)
     this.#isFresh = Math.abs(ageMsOf(ctimeNs, this.openedAtMs)) <= stepMsOf(ctimeNs)
+    this.#mayBeMapped = size > CHECK_BYTES && ageMsOf(ctimeNs, this.openedAtMs) < UNFLUSHED_MS
     if (options.isRepeat || ageMsOf(ctimeNs, this.openedAtMs) < IN_USE_MS) this.#checksum = 0
   }
 
@@ -142,10 +150,9 @@ export class LocalFile implements Disposable {
 
   /** Whether the size and the times prove that the file has not changed since it was opened. */
   isUntouched(): boolean {
+    if (this.#isFresh || this.#mayBeMapped) return false
     const [before, now] = [this.stats, this.#stat()]
-    return (
-      !this.#isFresh && now.size === before.size && now.mtimeNs === before.mtimeNs && now.ctimeNs === before.ctimeNs
-    )
+    return now.size === before.size && now.mtimeNs === before.mtimeNs && now.ctimeNs === before.ctimeNs
   }
 
   /**

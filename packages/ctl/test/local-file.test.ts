@@ -65,6 +65,23 @@ it('fails the reading of a file that had rested for long, and is then rewritten 
   await assert.rejects(buffer(pieces), FileChangedError)
 })
 
+it('fails the reading of a file that is rewritten without a change of its times, as through a memory map', async (t) => {
+  const path = join(folder, 'mapped')
+  fs.writeFileSync(path, Buffer.alloc(2 * MIB, 'a'))
+  const stats = fs.statSync(path, { bigint: true })
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 20_000 })
+  t.mock.method(createRequire(import.meta.url)('node:fs'), 'fstatSync', () => stats)
+  syncBuiltinESMExports()
+  t.after(() => {
+    t.mock.restoreAll()
+    syncBuiltinESMExports()
+  })
+  const pieces = readVerified(path, { signal: t.signal })
+  await pieces.next()
+  overwrite(path, 2 * MIB, 'b')
+  await assert.rejects(buffer(pieces), FileChangedError)
+})
+
 /** Rewrites the file with the next letter after the first piece of each reading, for some readings. */
 function rewriteDuringReadings(t: TestContext, path: string, bytes: number, times: number): void {
   fs.writeFileSync(path, Buffer.alloc(bytes, 'A'))
@@ -103,3 +120,26 @@ for (const [line, route, bytes, times] of [
     assert.deepEqual([code, isNew], times === 1 ? [0, [true]] : [1, []], err)
     if (times > 1) assert.match(err, /cannot read ".*busy": another program keeps changing it/)
   })
+
+it('add sends no mixture of a file that is rewritten when its first bytes arrive', async () => {
+  // The file is larger than the buffers of the sockets, so its end is read after the change.
+  const [path, bytes] = [join(folder, 'sent'), 24 * MIB]
+  fs.writeFileSync(path, Buffer.alloc(bytes, 'A'))
+  const letters: string[] = []
+  let isRewritten = false
+  const answer: Answer = async (request, response) => {
+    const chunks: Buffer[] = []
+    for await (const chunk of request) {
+      chunks.push(chunk)
+      if (isRewritten || !chunk.includes('A'.repeat(100))) continue
+      overwrite(path, bytes, 'B')
+      isRewritten = true
+    }
+    const body = Buffer.concat(chunks)
+    letters.push(['A', 'B'].filter((letter) => body.includes(letter.repeat(100))).join(''))
+    await json(JSON.stringify({ name: 'sent', cid }))(request, response)
+  }
+  await using peer = await FakePeer.start({ 'POST /add': answer })
+  const { code, err } = await run(peer, ['add', '-Q', path])
+  assert.deepEqual([code, letters], [0, ['B']], err)
+})
