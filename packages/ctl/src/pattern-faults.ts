@@ -80,8 +80,15 @@ export function faultOf(pattern: string, setting: PatternSetting): PatternFault 
   const bare = pattern.replace(/\\./g, '_')
   if (/\\$|\[[^\]]*$/.test(bare)) return { why: 'it has a lone "[" or "\\"', instead: [escaped(pattern)] }
   const [, before, list, after] = (bare.includes('{') && /^([^{]*)\{([^{}]*,[^{}]*)\}([^{]*)$/.exec(pattern)) || []
-  if (list === undefined) return undefined
-  return { why: 'braces are not expanded', instead: list.split(',').map((one) => before + one + after) }
+  if (list !== undefined)
+    return { why: 'braces are not expanded', instead: list.split(',').map((one) => before + one + after) }
+  // A name may contain commas and spaces, so they are a fault only if a part of the pattern names something.
+  const items = pattern
+    .split(',')
+    .map((item) => item.trim())
+    .filter((item) => /[^./]/.test(item))
+  if (isList || !items.some(exists) || items[0] === pattern.trimEnd()) return undefined
+  return { why: 'commas and leading spaces are a part of the name', instead: items }
 }
 
 /** If a pattern begins with the source's own name, as it would for `rsync` or `tar`, returns the path after that. */

@@ -54,6 +54,11 @@ describe('a pattern on the command line', () => {
       assert.equal(check(instead), undefined, instead)
     }
     assert.deepEqual(check('*.{jpg,png}')?.instead, ['*.jpg', '*.png'])
+    assert.deepEqual(check('payroll/, *.tmp')?.instead, ['payroll/', '*.tmp'])
+    assert.deepEqual(check('later,docs')?.instead, ['later', 'docs'])
+    assert.deepEqual(check(' payroll')?.instead, ['payroll'])
+    for (const pattern of ['*,v', 'Doe, John', 'docs/a,b', ',', ' other'])
+      assert.equal(check(pattern), undefined, pattern)
     assert.deepEqual(check('!./docs', true)?.instead, ['!/docs'])
     for (const pattern of ['', '.', '../other', '~/other']) assert.deepEqual(check(pattern)?.instead, [], pattern)
   })
