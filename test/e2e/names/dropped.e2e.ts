@@ -9,6 +9,7 @@ import { after, before, it } from 'node:test'
 import { inspect } from 'node:util'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { bootstrapCluster, cleanUp, type Daemon, freePort, until } from '../support/daemon.ts'
+import { succeed } from '../support/sharded.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-dropped-'))
 const port = await freePort()
@@ -58,6 +59,21 @@ it('names a dropped version, keeps it privately, and brings it back', async () =
   assert.equal((await peer.ctl('publish', folder, '--name', 'blog', '--keep', 'all')).stderr, '')
   assert.equal((await peer.client.versions.list('blog')).versions.length, 3)
 })
+
+for (const kind of ['dropped', 'protected'])
+  it(`rolls back to a ${kind} version by its number after a collection`, async () => {
+    await peer.client.names.create(kind)
+    const publishText = async (text: string): Promise<string> => {
+      await writeFile(join(folder, 'index.html'), text)
+      return (await succeed(peer, 'publish', folder, '--name', kind, '--keep', '1', '-q')).stdout.trim()
+    }
+    const first = await publishText(`${kind} one`)
+    if (kind === 'protected') await peer.client.protect(first)
+    await publishText(`${kind} two`)
+    await peer.client.repoGc()
+    await succeed(peer, 'name', 'rollback', kind, '1')
+    assert.equal(await (await visit(`${first}/index.html`)).text(), `${kind} one`)
+  })
 
 it("charges no quota for an owner's dropped versions, and deletes the oldest when they exceed the unused quota", async () => {
   await peer.client.ownerCreate('ann', { quotaBytes: 350_000 })

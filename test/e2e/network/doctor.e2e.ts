@@ -73,6 +73,13 @@ describe('blocked ports', { skip: await skipWithoutFirewall() }, () => {
     await a.unblock(9196)
   })
 
+  it('fails POST /add if holders that are up cannot make their copies', async () => {
+    await c.run('head -c 200000 /dev/urandom > posted')
+    const { status, body } = await c.http('http://127.0.0.1:9094/add?stream-channels=false', ['-F', 'file=@posted'])
+    assert.notEqual(status, 200, body)
+    await a.run(`quorate-ctl pin rm --no-status ${/Qm\w+/.exec(body)![0]}`)
+  })
+
   it('lets add say which copies are missing and why, and ends the wait for them', async () => {
     // A smaller file would not need the blocked port, because its blocks travel between the peers themselves.
     const { code, stdout, stderr } = await c.attempt('head -c 200000 /dev/urandom > file && quorate-ctl add -Q file', {

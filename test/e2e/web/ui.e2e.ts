@@ -111,6 +111,7 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
       await details.getByRole('link', { name: 'Close' }).click()
 
       const { cid } = await firstPin(peers[0]!, 'website')
+      await peers[0]!.client.pin(cid, { name: 'website', metadata: { team: 'web' } })
       await page.getByRole('button', { name: 'Pin a CID' }).click()
       const dialog = page.getByRole('dialog')
       await dialog.getByLabel('CID or path').fill('nonsense')
@@ -121,6 +122,7 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
       await dialog.getByLabel('Name').fill(`renamed ${size}`)
       await dialog.getByRole('button', { name: 'Pin' }).click()
       await details.getByRole('heading', { name: `renamed ${size}` }).waitFor()
+      assert.deepEqual((await peers[0]!.client.allocation(cid)).pin.metadata, { team: 'web' })
       const link = await details.getByRole('link', { name: 'Open' }).getAttribute('href')
       assert.equal(await (await fetch(link!)).text(), 'content of website')
 
