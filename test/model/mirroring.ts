@@ -21,7 +21,8 @@ const LEARNING_MS = 30_000
 
 let markers = 0
 
-export const mirroredPins = ({ peer }: Mirror): Promise<Pin[]> => collect(peer.daemon.client.allocations())
+export const mirroredPins = ({ peer }: Mirror): Promise<Pin[]> =>
+  collect(peer.daemon.client.allocations({ consistency: 'local' }))
 
 const extentOf = (pin: Pin | undefined): number => (pin === undefined ? NOTHING : pin.mode === 'direct' ? ROOT : ALL)
 

@@ -230,7 +230,7 @@ export class NemesisCluster {
 /** The pins in the local data of a peer: their names by CID. */
 async function pinsOf(daemon: Daemon): Promise<ReadonlyMap<string, string>> {
   const names = new Map<string, string>()
-  for await (const { cid, name } of daemon.client.allocations()) names.set(cid, name)
+  for await (const { cid, name } of daemon.client.allocations({ consistency: 'local' })) names.set(cid, name)
   return names
 }
 

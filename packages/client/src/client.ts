@@ -159,8 +159,8 @@ export class QuorateClient {
   }
 
   /** Removes a member from the cluster. It is not an error if the peer is not a member. */
-  async peerRemove(peer: string, options: AbortOptions = {}): Promise<void> {
-    await this.#send.nothing(routes.peerRemove, { peer: parsePeerId(peer) }, {}, options)
+  async peerRemove(peer: string, options: AbortOptions & api.PeerRemoveQuery = {}): Promise<void> {
+    await this.#send.nothing(routes.peerRemove, { peer: parsePeerId(peer) }, options, options)
   }
 
   /**
@@ -286,8 +286,8 @@ export class QuorateClient {
    *
    * @param options - set `prune` to also remove the node from the list of nodes
    */
-  async forceLeave(name: string, options: AbortOptions & { readonly prune?: boolean } = {}): Promise<void> {
-    await this.#send.nothing(routes.forceLeave, { name }, { prune: options.prune ?? false }, options)
+  async forceLeave(name: string, options: AbortOptions & Partial<api.ForceLeaveQuery> = {}): Promise<void> {
+    await this.#send.nothing(routes.forceLeave, { name }, { prune: false, ...options }, options)
   }
 
   /**
@@ -565,13 +565,13 @@ export class QuorateClient {
   /**
    * Lists the pinset.
    *
-   * @param options - `consistency` defaults to `local`, which means that the peer answers from its own data
+   * @param options - without `consistency`, the list fails unless a majority confirms that it is complete
    */
   allocations(
     options: AbortOptions & { readonly filter?: Iterable<api.PinType>; readonly consistency?: api.Consistency } = {}
   ): AsyncGenerator<api.Pin> {
     const filter = options.filter === undefined ? undefined : new Set(options.filter)
-    return this.#send.stream(routes.allocations, {}, { filter, consistency: options.consistency ?? 'local' }, options)
+    return this.#send.stream(routes.allocations, {}, { filter, consistency: options.consistency }, options)
   }
 
   /** Returns the status of one CID on every peer. It is `unpinned` everywhere if the CID is not in the pinset. */

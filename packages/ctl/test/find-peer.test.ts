@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { encodeJson, removedPinCodec } from '@quorate/client'
-import { assertRun, FakePeer, ipfsPeer, json, nothing, peerA, peerB, pin, refuse, run, stream } from './harness.ts'
+import { assertRun, FakePeer, ipfsPeer, json, nothing, peerA, peerB, run, stream } from './harness.ts'
 
 const metrics = (name: string, ...peers: string[]) => ({
   [`GET /monitor/metrics/${name}`]: json(JSON.stringify(peers.map((peer) => ({ name, peer, value: '' }))))
@@ -106,20 +105,6 @@ it('refuses a name unless exactly one lost member has a replacement of its role'
     assert.ok(code !== 0 && nodes.every(({ id }) => err.includes(id)), `${why}: ${err}`)
     assert.ok(peer.requests.every((request) => request.startsWith('GET ')))
   }
-})
-
-it('ends the drain of an unreachable member if its removal fails', async () => {
-  const removed = { pin, removedAtMs: 1000, by: '', keptUntilMs: Date.now() + 3_600_000 }
-  await using peer = await FakePeer.start({
-    'GET /peers': stream([JSON.stringify({ id: peerB, error: 'no answer' })]),
-    'GET /pins': stream([]),
-    'GET /trash': stream([encodeJson(removedPinCodec.encode(removed))]),
-    [`POST /peers/${peerB}/drain`]: stream([]),
-    [`DELETE /peers/${peerB}`]: refuse(500, 'the disk is full'),
-    [`DELETE /peers/${peerB}/drain`]: nothing
-  })
-  assert.notEqual((await run(peer, ['peers', 'rm', peerB])).code, 0)
-  assert.equal(peer.requests.at(-1), `DELETE /peers/${peerB}/drain`)
 })
 
 it('does not remove a replacement by its name after the lost member is gone', async () => {

@@ -175,58 +175,18 @@ serf_lan:
     assert.ok(peer.requests.includes(`DELETE /peers/${peerA}`))
   })
 
-  it('by peers rm: a refusal if a peer that is down may have the only copy of a pin', async () => {
+  it('by peers rm and force-leave: nothing, if the loss of content is allowed', async () => {
     await using peer = await FakePeer.start({
-      'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
-      'GET /pins': [
-        stream([
-          statusText('cluster_error', 'remote'),
-          statusText('cluster_error', 'pinning'),
-          statusText('cluster_error', 'pinned')
-        ]),
-        stream([statusText('cluster_error', 'pinned'), statusText('cluster_error', 'sharded')]),
-        stream([], 'the leader is gone')
-      ],
-      [`DELETE /peers/${peerA}`]: nothing
+      'GET /peers': stream([idText]),
+      [`DELETE /peers/${peerA}`]: nothing,
+      'POST /agent/force-leave/x': nothing
     })
-    const remove = () => run(peer, ['peers', 'rm', peerA])
-    assert.match((await remove()).err, new RegExp(`has a copy of 2 pins: ${cid}, ${cid}\\. Nothing was removed`))
-    assertRun(await remove(), {})
-    assert.match((await remove()).err, /cannot check whether .* the leader is gone.*--allow-loss/)
-    assert.match((await run(peer, ['force-leave', peerA])).err, /Nothing was removed/)
-    const removals = () => peer.requests.filter((request) => !request.startsWith('GET')).length
-    assert.equal(removals(), 1)
-    assert.equal((await run(peer, ['peers', 'rm', '--allow-loss', peerA])).code, 0)
-    assert.equal(removals(), 2)
-  })
-
-  it('by peers rm: a refusal for a tree only if none of its versions has another copy', async () => {
-    const version = (mark: string, status: Parameters<typeof statusText>[0]): string =>
-      JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata: { 'quorate-tree': mark } })
-    await using peer = await FakePeer.start({
-      'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
-      'GET /pins': [
-        stream([version('files', 'pinning'), version('files', 'pinned'), version('files', 'pinning')]),
-        stream([version('files', 'pinning'), version('outer', 'pinned')])
-      ],
-      [`DELETE /peers/${peerA}`]: nothing
-    })
-    assertRun(await run(peer, ['peers', 'rm', peerA]), {})
-    assert.match((await run(peer, ['peers', 'rm', peerA])).err, /has a copy of 1 pin: /)
-  })
-
-  it('by peers rm: a refusal for a user’s pin that has the mark of a tree', async () => {
-    const metadata = { 'quorate-tree': 'files' }
-    const marked = (status: Parameters<typeof statusText>[0]): string =>
-      JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata })
-    const claims = [{ holder: 'operators', id: '', pin: JSON.parse(pinText({ metadata })) }]
-    await using peer = await FakePeer.start({
-      'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
-      'GET /pins': stream([marked('pinned'), marked('pinning')]),
-      [`GET /pins/${cid}/claims`]: json(JSON.stringify({ cid, claims, names: [] })),
-      [`DELETE /peers/${peerA}`]: nothing
-    })
-    assert.match((await run(peer, ['peers', 'rm', peerA])).err, /has a copy of 1 pin: /)
+    assertRun(await run(peer, ['peers', 'rm', '--allow-loss', peerA]), {})
+    assertRun(await run(peer, ['force-leave', '--allow-loss', 'x']), {})
+    assert.deepEqual(
+      peer.requests.filter((request) => !request.startsWith('GET')),
+      [`DELETE /peers/${peerA}?allow-loss=true`, 'POST /agent/force-leave/x?allow-loss=true']
+    )
   })
 
   it('by pin ls', async () => {
@@ -251,7 +211,7 @@ serf_lan:
       out: `${line}${otherCid} |  | PIN-DIRECT | Repl. Factor: -1 | Allocations: [everywhere] | Direct | Metadata: yes | Exp: 2030-01-02 03:04:05 | Added: unknown\n`
     })
     assertRun(await run(peer, ['pin', 'ls', cid]), { out: line })
-    assert.deepEqual(peer.requests, ['GET /allocations?filter=all', `GET /allocations/${cid}`])
+    assert.deepEqual(peer.requests, ['GET /allocations?filter=all&consistency=local', `GET /allocations/${cid}`])
   })
 
   it('by status, of everything, of one and of some', async () => {

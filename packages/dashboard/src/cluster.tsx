@@ -1,6 +1,6 @@
 /** The page for managing members: inviting a machine, draining or removing a member, and transferring leadership. */
 
-import { type EventMember, groupCopies, type Invitation, nameOf } from '@quorate/client'
+import { ApiError, type EventMember, groupCopies, type Invitation, nameOf } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { copyText, Dialog, DialogButton, DialogOutlet, showError, showNotice } from './dialog.tsx'
@@ -120,6 +120,7 @@ function useDetails(members: readonly EventMember[]): ReadonlyMap<string, string
 }
 
 function ActionDialog({ kind, member }: Action) {
+  const [isAtRisk, setAtRisk] = useState(false)
   const name = nameOf(member)
   // Show the peer's state and the end of its ID, because a lost peer and its replacement can have the same name.
   const identity = (
@@ -156,8 +157,11 @@ function ActionDialog({ kind, member }: Action) {
       title={`Remove ${name}?`}
       action="Remove"
       isDangerous
-      onSubmit={async () => {
-        await client.peerRemove(member.id)
+      onSubmit={async (values) => {
+        await client.peerRemove(member.id, { allowLoss: values.has('allow-loss') }).catch((error: unknown) => {
+          if (error instanceof ApiError && error.code === 'content-at-risk') setAtRisk(true)
+          throw error
+        })
         showNotice(`${name} is not a member any more.`)
       }}
     >
@@ -165,6 +169,11 @@ function ActionDialog({ kind, member }: Action) {
         Its pins move to other peers first, which can take a while. Then it leaves the cluster, and its daemon stops.
       </p>
       {identity}
+      {isAtRisk && (
+        <label class="choice">
+          <input type="checkbox" name="allow-loss" required /> Give up the content that only this peer may have
+        </label>
+      )}
     </Dialog>
   )
 }

@@ -111,6 +111,12 @@ export function PinList({ search, filter, order, selection }: ListProps) {
       Pins of {peername || peer} may be missing: {reason}
     </p>
   ))
+  if (!overview.value.leader)
+    gaps.push(
+      <p key="" class="count quiet" role="status">
+        This list may be incomplete, because no majority of the servers confirms it.
+      </p>
+    )
   if (rows.length === 0)
     return (
       <>

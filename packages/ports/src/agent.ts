@@ -5,6 +5,7 @@ import type { QuorateClient } from '@quorate/client'
 import type {
   AgentInfo,
   DatacenterInfo,
+  ForceLeaveQuery,
   GroupMember,
   Invitation,
   JoinOutcome,
@@ -91,7 +92,7 @@ export interface Agent {
    *
    * @param options - with `prune`, the node is also removed from the list of members
    */
-  forceLeave(name: string, options: { readonly prune: boolean }, call?: AbortOptions): Promise<void>
+  forceLeave(name: string, options: ForceLeaveQuery, call?: AbortOptions): Promise<void>
   /** Streams the log lines that this process writes from now on. */
   log(level: LogQuery['level'], options: AbortOptions): AsyncIterable<LogLine>
   /** Rereads the configuration and applies the settings that can change without a restart. */

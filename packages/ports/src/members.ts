@@ -109,13 +109,22 @@ export interface OwnRaftState extends RaftPeer {
   readonly configIndex: number
 }
 
+export interface PeerRemoval extends AbortOptions {
+  /** Whether to remove a peer that is down even if it may have the only copy of content. @default false */
+  readonly allowLoss?: boolean | undefined
+}
+
 /** The operations on members that the HTTP endpoints call. Implemented in `service/src/api/operations/peers.ts`. */
 export interface PeersApi {
   info(options?: AbortOptions): Promise<PeerInfo>
   list(options?: AbortOptions): AsyncIterable<PeerInfo>
   add(peer: PeerIdString, options?: AbortOptions): Promise<PeerInfo>
-  /** Removes a peer from the cluster, after moving its pins to other peers. */
-  remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
+  /**
+   * Removes a peer from the cluster, after moving its pins to other peers.
+   *
+   * @throws {ApiError} `content-at-risk` if the peer is down and may have the only copy of content
+   */
+  remove(peer: PeerIdString, options?: PeerRemoval): Promise<void>
   /**
    * Moves the pins of a peer to other peers, and reports how many are left until none remain. The draining continues if
    * the caller disconnects.

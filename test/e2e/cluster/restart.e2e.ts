@@ -194,7 +194,7 @@ describe('a peer that is restarted without a majority', () => {
   it('serves content, pinset and status as a server, and says that they may be stale', async () => {
     await logged(a.start(), 'listening')
     const reads = [
-      [a.apiPort, '/allocations'],
+      [a.apiPort, '/allocations?consistency=local'],
       [a.apiPort, `/allocations/${cid}`],
       [a.apiPort, '/pins'],
       [a.apiPort, `/pins/${cid}`],
@@ -215,8 +215,10 @@ describe('a peer that is restarted without a majority', () => {
 
   it('prints lists, but fails unless the caller accepts that they may be stale', async () => {
     const lists = [a.ctl('pin', 'ls'), client.ctl('pin', 'ls'), a.ctl('status', cid), a.ctl('token', 'ls')]
+    const unconfirmed = [a, client].map(({ apiPort }) => ask(apiPort, '/allocations'))
     const [accepted, proxied] = [a.ctl('pin', 'ls', '--stale'), ask(ports.proxy, '/api/v0/pin/ls', 'POST')]
     for (const { code, stderr } of await Promise.all(lists)) assert.match(`${code} ${stderr}`, /^4 .*--stale/)
+    for (const { status } of await Promise.all(unconfirmed)) assert.equal(status, 503)
     const { code, stdout } = await accepted
     assert.match(stdout, new RegExp(cid))
     assert.deepEqual([code, (await lists[0]!).stdout], [0, stdout])

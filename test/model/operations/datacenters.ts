@@ -40,7 +40,7 @@ async function checkSurvivor(world: World, client: Peer, held: readonly Block[])
   const { cluster } = world
   const { daemon } = client
   const hasFollowed = async (): Promise<boolean> =>
-    (await collect(daemon.client.allocations({ signal: AbortSignal.timeout(1000) }))).length === 0
+    (await collect(daemon.client.allocations({ consistency: 'local', signal: AbortSignal.timeout(1000) }))).length === 0
   // Only with a fixed list does the client find the new servers by itself.
   if (cluster.setup.fixed)
     await until('the client has met the new servers', () => !client.isRunning || hasFollowed(), CLIENT_MS).catch(
@@ -64,7 +64,7 @@ async function checkSurvivor(world: World, client: Peer, held: readonly Block[])
   await daemon.stop('SIGKILL')
   await world.eventually(async () => {
     const members = await collect(cluster.client().peers())
-    if (members.some(({ id }) => id === daemon.id)) await cluster.client().peerRemove(daemon.id)
+    if (members.some(({ id }) => id === daemon.id)) await cluster.client().peerRemove(daemon.id, { allowLoss: true })
   })
 }
 

@@ -138,7 +138,8 @@ export const faultOperations: Operations = {
       if (peer.disks.length === 0) await harm(world, peer, world.blocks)
       world.hadFault = true
       await cluster.forget(peer)
-      if (cluster.peers.length > 0) await world.eventually(() => cluster.client().peerRemove(peer.daemon.id))
+      if (cluster.peers.length > 0)
+        await world.eventually(() => cluster.client().peerRemove(peer.daemon.id, { allowLoss: true }))
       else {
         world.names.clear()
         world.owners.clear()

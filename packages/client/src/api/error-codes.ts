@@ -266,6 +266,13 @@ const table = {
       'The peer was not removed, for one of two reasons. (1) It has the only copy of some pins, and no other peer can store them. (2) Too few of the remaining servers respond to form a majority without it.',
     message: 'the cluster needs the peer'
   },
+  'content-at-risk': {
+    status: 409,
+    retryable: false,
+    meaning:
+      'The peer was not removed, because it is down and may have the only copy of some content. The message names the pins. Start the peer, or repeat the request with `allow-loss=true`.',
+    message: 'the peer may have the only copy of some content'
+  },
   'transfer-refused': {
     status: 400,
     retryable: false,

@@ -59,13 +59,13 @@ export * from './route.ts'
 export {
   type AdmitQuery,
   type EventsQuery,
+  type ForceLeaveQuery,
   type InviteQuery,
   type InviteStoringQuery,
   type JoinQuery,
   type LogQuery,
   logLevels,
-  type MembersQuery,
-  type PruneQuery
+  type MembersQuery
 } from './routes/agent.ts'
 export type { ContentQuery, ListingQuery } from './routes/content.ts'
 export {
@@ -94,7 +94,7 @@ export type {
   PathParams,
   PeerParams
 } from './routes/parameters.ts'
-export type { TransferQuery } from './routes/peers.ts'
+export type { PeerRemoveQuery, TransferQuery } from './routes/peers.ts'
 export type { PinManyQuery, StatusQuery } from './routes/pins.ts'
 export {
   type LargestPins,

@@ -25,7 +25,7 @@ describe('routes', () => {
     )
     assert.equal(routeTarget(routes.unpinIpns, { path: '/ipns/example.org' }, {}), '/pins/ipns/example.org')
     assert.equal(
-      routeTarget(routes.allocations, {}, { filter: undefined, consistency: 'local' }),
+      routeTarget(routes.allocations, {}, { filter: undefined, consistency: undefined }),
       '/allocations?filter=all'
     )
   })

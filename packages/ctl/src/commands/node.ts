@@ -15,11 +15,10 @@ import {
 import { type CommandEntry, lazy } from '../command.ts'
 import { likeConsul, printColumns } from '../consul.ts'
 import { MIRROR_A_TREE, TREES_NOT_MIRRORED } from '../doctor/settings.ts'
-import { findPeer } from '../find-peer.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPeer, printable } from '../layout.ts'
+import { lossFlags } from '../loss-flags.ts'
 import { withManualLinks } from '../manual-links.ts'
-import { lossFlags, removeSilentPeer } from '../only-copies.ts'
 
 const mirrorRow = ({ from, state, lagMs, copied, removed, refused, error }: MirrorStatus): string[] => [
   from,
@@ -83,15 +82,9 @@ export const commands: readonly CommandEntry[] = [
     examples: ['force-leave machine3'],
     options: { prune: { type: 'boolean', describe: 'Remove the node from the list of members as well' }, ...lossFlags },
     operands: { usage: '<node name or peer ID>', min: 1, max: 1 },
-    run: likeConsul('force leaving', async (args, context) => {
-      const { client, signal } = context
-      const name = args.operands[0] ?? ''
-      const remove = () => client.forceLeave(name, { prune: args.flag('prune'), signal })
-      // If the name is unknown or ambiguous, the peer's own error says so in Consul's words.
-      const peer = await findPeer(context, name, 'lost').catch(() => undefined)
-      const members = peer === undefined ? [] : await Array.fromAsync(client.peers({ signal }))
-      const member = members.find(({ id }) => id === peer)
-      await (member?.error ? removeSilentPeer(args, context, member.id, printable(name), remove) : remove())
+    run: likeConsul('force leaving', async (args, { client, signal }) => {
+      const allowLoss = args.flag('allow-loss')
+      await client.forceLeave(args.operands[0] ?? '', { prune: args.flag('prune'), allowLoss, signal })
     })
   },
   {

@@ -7,7 +7,7 @@ import type { PeerInfo } from '@quorate/client'
 import type { Command } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
 import { printable } from '../layout.ts'
-import { lossFlags, removeSilentPeer } from '../only-copies.ts'
+import { lossFlags } from '../loss-flags.ts'
 
 export const command: Command = {
   examples: ['peers rm machine3'],
@@ -21,8 +21,7 @@ export const command: Command = {
     for await (const info of client.peers({ signal })) if (info.id === peer) member = info
     // Show the ID as well as the name, because a lost peer and its replacement can have the same name.
     const label = name === peer ? peer : `${printable(name)} (${peer})`
-    const remove = () => client.peerRemove(peer, { signal })
-    await (member?.error ? removeSilentPeer(args, context, peer, label, remove) : remove())
+    await client.peerRemove(peer, { allowLoss: args.flag('allow-loss'), signal })
     if (member === undefined) await context.warn(`${peer} was not a member of this cluster`)
     else if (name !== peer)
       await context.io.writeErr(`removed ${label}${member.error === '' ? '' : ', which did not answer'}\n`)

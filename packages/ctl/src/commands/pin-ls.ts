@@ -39,6 +39,7 @@ export const command: Command = {
       return await printPin(context, pin)
     }
     const filter = args.parsed('filter', parsePinTypeFilter)
-    await printPins(context, client.allocations(filter === undefined ? { signal } : { signal, filter }))
+    // The list is printed even without a majority. `stale-reads.ts` then fails the command.
+    await printPins(context, client.allocations({ signal, consistency: 'local', ...(filter && { filter }) }))
   }
 }

@@ -19,7 +19,7 @@ export async function findUnreplaced(
   const ofAll = full.every((one) => barred.includes(one)) ? full.filter(({ noPrivate }) => noPrivate === 'kubo') : []
   const holders = new Set<string>()
   let count = 0
-  for await (const pin of client.allocations(call)) {
+  for await (const pin of client.allocations({ ...call, consistency: 'local' })) {
     if (isPrivate(pin) && pin.type !== 'meta-pin')
       for (const id of pin.allocations.length > 0 ? pin.allocations : ofAll.map((one) => one.id)) holders.add(id)
     if (++count === MAX_PINS) break

@@ -21,6 +21,7 @@ import { integerParameter, listParameter } from '../query.ts'
 import type { StoringCopies } from '../types.ts'
 import { eventsOf, nothing, objectOf, route, streamOf } from './declare.ts'
 import { localQuery, nameParams, peerParams } from './parameters.ts'
+import { allowLossFlag, type PeerRemoveQuery } from './peers.ts'
 import { type Parameter, queryChoice, queryFlag, queryOf, queryText, wordOf } from './query-of.ts'
 
 export interface JoinQuery {
@@ -86,11 +87,11 @@ const inviteStoringQuery = queryOf<InviteStoringQuery>({
   storing: { ...storing, read: (query) => storing.read(query) ?? 'uncounted' }
 })
 
-export interface PruneQuery {
+export interface ForceLeaveQuery extends PeerRemoveQuery {
   /** Also remove the node from the list. */
   readonly prune: boolean
 }
-const pruneQuery = queryOf<PruneQuery>({ prune: queryFlag('prune') })
+const forceLeaveQuery = queryOf<ForceLeaveQuery>({ prune: queryFlag('prune'), allowLoss: allowLossFlag })
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const
 export interface LogQuery {
@@ -178,9 +179,10 @@ export const agentRoutes = {
   forceLeave: route('POST', '/agent/force-leave/:name', {
     role: 'admin',
     params: nameParams,
-    query: pruneQuery,
+    query: forceLeaveQuery,
     answer: nothing,
-    meaning: 'Permanently removes the failed node with this name from the cluster.'
+    meaning:
+      'Permanently removes the failed node with this name from the cluster. A node that may have the only copy of content needs `allow-loss=true`.'
   }),
   invite: route('POST', '/agent/invite', {
     role: 'admin',

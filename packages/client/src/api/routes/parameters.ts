@@ -9,7 +9,7 @@ import { parseParameter, textParameter } from '../query.ts'
 import type { ParamsCodec } from '../route.ts'
 import { formatPinTypeFilter, parsePinTypeFilter } from '../status.ts'
 import type { CidString, Consistency, PeerIdString, PinType } from '../types.ts'
-import { type Parameter, queryChoice, queryFlag, queryOf } from './query-of.ts'
+import { type Parameter, queryChoice, queryFlag, queryOf, unlessAbsent } from './query-of.ts'
 
 // --- parameters ------------------------------------------------------------------------------------------------------
 
@@ -74,18 +74,16 @@ export const localQuery = queryOf<LocalQuery>({
 export interface ConsistencyQuery {
   readonly consistency: Consistency
 }
-const consistency = (fallback: Consistency): Parameter<Consistency> => ({
-  ...queryChoice('consistency', ['default', 'linearizable', 'local'], fallback),
-  // For compatibility, callers may omit `consistency`.
-  write: (value) => (value === fallback ? undefined : value)
+const consistency = queryChoice<Consistency>('consistency', ['default', 'linearizable', 'local'], 'default')
+export const consistencyQuery = queryOf<ConsistencyQuery>({
+  consistency: { ...consistency, write: (value) => (value === 'default' ? undefined : value) }
 })
-export const consistencyQuery = queryOf<ConsistencyQuery>({ consistency: consistency('default') })
 
 export interface AllocationsQuery {
   /** The types of pins to list, or undefined for all types. */
   readonly filter: ReadonlySet<PinType> | undefined
-  /** `local` by default, because the list is long and rarely needs the latest write. */
-  readonly consistency: Consistency
+  /** If undefined, the read is `linearizable`. A peer of 0.26.0 then answers from its own data. */
+  readonly consistency: Consistency | undefined
 }
 export const pinTypeFilter: Parameter<AllocationsQuery['filter']> = {
   name: 'filter',
@@ -93,7 +91,10 @@ export const pinTypeFilter: Parameter<AllocationsQuery['filter']> = {
   read: (query) => parsePinTypeFilter(textParameter(query, 'filter')),
   write: formatPinTypeFilter
 }
-export const allocationsQuery = queryOf<AllocationsQuery>({ filter: pinTypeFilter, consistency: consistency('local') })
+export const allocationsQuery = queryOf<AllocationsQuery>({
+  filter: pinTypeFilter,
+  consistency: unlessAbsent(consistency)
+})
 
 /** The names of the query parameters for pin options. */
 export const pinParameters: readonly string[] = [

@@ -7,7 +7,7 @@ import { raftLeaderCodec, raftPeerCodec } from '../raft-codec.ts'
 import type { PeerIdString } from '../types.ts'
 import { nothing, objectOf, route, streamOf } from './declare.ts'
 import { peerParams } from './parameters.ts'
-import { queryOf, queryText, unlessAbsent } from './query-of.ts'
+import { queryFlag, queryOf, queryText, unlessAbsent } from './query-of.ts'
 
 export interface TransferQuery {
   /** The peer that should become the leader. If undefined, the voter that can take over soonest is chosen. */
@@ -16,6 +16,12 @@ export interface TransferQuery {
 const transferQuery = queryOf<TransferQuery>({
   to: unlessAbsent(queryText('to', 'error decoding Peer ID', parsePeerId, String))
 })
+
+export interface PeerRemoveQuery {
+  /** Remove a peer that is down even if it may have the only copy of content. */
+  readonly allowLoss?: boolean
+}
+export const allowLossFlag = queryFlag('allow-loss')
 
 export const peerRoutes = {
   peers: route('GET', '/peers', {
@@ -32,9 +38,10 @@ export const peerRoutes = {
   peerRemove: route('DELETE', '/peers/:peer', {
     role: 'admin',
     params: peerParams,
+    query: queryOf<PeerRemoveQuery>({ allowLoss: allowLossFlag }),
     answer: nothing,
     meaning:
-      'Removes the member with this peer ID from the cluster. The request also succeeds if there is no such member.'
+      'Removes the member with this peer ID from the cluster. The request also succeeds if there is no such member. A member that is down and may have the only copy of content needs `allow-loss=true`.'
   }),
   peersRaft: route('GET', '/peers/raft', {
     isInternal: true,

@@ -140,7 +140,8 @@ export const pinRoutes = {
     ownerRole: 'read',
     query: allocationsQuery,
     answer: streamOf(pinCodec),
-    meaning: 'Lists the pinset: all pins, with their options and the peers to which they are allocated.'
+    meaning:
+      'Lists the pinset: all pins, with their options and the peers to which they are allocated. It fails without a majority, unless [`consistency`](api-pins.md#consistency-of-reads) allows that.'
   }),
   allocation: route('GET', '/allocations/:cid', {
     role: 'read',

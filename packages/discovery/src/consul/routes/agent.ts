@@ -47,7 +47,11 @@ export function agentRoutes(context: ConsulContext): ConsulRoutes {
       const { node = '' } = params
       if (!agent.members().some(({ id, name }) => id === node || name.toLowerCase() === node.toLowerCase()))
         throw failure(`agent: No node found with name '${node}'`)
-      await agent.forceLeave(node, { prune: query.has('prune') }, { signal })
+      await agent.forceLeave(
+        node,
+        { prune: query.has('prune'), allowLoss: query.get('allow-loss') === 'true' },
+        { signal }
+      )
     },
     'PUT /v1/agent/reload': async ({ signal }) => {
       await agent.reload({ signal })

@@ -46,7 +46,7 @@ export function operatorRoutes(context: ConsulContext): ConsulRoutes {
         const choices = [found, ...others].map((server) => `${server.id} (${server.name})`).join(', ')
         throw badRequest(`${named} belongs to several servers. Name one by its ID: ${choices}`)
       }
-      await peer.peers.remove(found.peer, { signal })
+      await peer.peers.remove(found.peer, { allowLoss: query.get('allow-loss') === 'true', signal })
     }
   }
 }

@@ -8,6 +8,7 @@ import {
   type AgentInfo,
   ApiError,
   BadRequestError,
+  type ForceLeaveQuery,
   type GroupMember,
   type Invitation,
   type JoinOutcome,
@@ -17,7 +18,7 @@ import {
   type ReloadOutcome,
   type StoringCopies
 } from '@quorate/client/api'
-import type { AdmissionRequest, HttpAgent, HttpDatacenters, Member } from '@quorate/ports'
+import type { AdmissionRequest, HttpAgent, HttpDatacenters, Member, PeerRemoval } from '@quorate/ports'
 import type { InvitationTerms } from '../../cluster/access/invitations.ts'
 import type { StartMode } from '../../cluster/bootstrap/start-mode.ts'
 import { findFailedNode } from '../../cluster/members/failed-node.ts'
@@ -45,7 +46,7 @@ export interface MemberActions {
   /** Removes this node from the cluster, and ends its process. */
   leave(options: AbortOptions): Promise<void>
   /** Removes a member that is not running. */
-  remove(peer: PeerIdString, options: AbortOptions): Promise<void>
+  remove(peer: PeerIdString, options: PeerRemoval): Promise<void>
   admit(request: AdmissionRequest, options: AbortOptions): Promise<void>
   members(): readonly Member[]
 }
@@ -143,11 +144,11 @@ export class LocalAgent implements HttpAgent {
     stop()
   }
 
-  async forceLeave(name: string, options: { readonly prune: boolean }, call: AbortOptions = {}): Promise<void> {
+  async forceLeave(name: string, options: ForceLeaveQuery, call: AbortOptions = {}): Promise<void> {
     const { pool } = this.#parts
     const node = findFailedNode(name, this.allMembers(), this.#member?.members() ?? [])
     this.#refuseWhileStarting()
-    await this.#member?.remove(node.id, call)
+    await this.#member?.remove(node.id, { ...call, allowLoss: options.allowLoss })
     if (node.storing === undefined) pool.gossip.forceLeave(node.id, options)
   }
 

@@ -5,7 +5,7 @@
 
 import { type AbortOptions, errorCode, retry } from '@quorate/base'
 import { ApiError, isPrivate, type PeerIdString, type RebalanceProgress } from '@quorate/client/api'
-import type { Members, PeersApi, Pins, Servers } from '@quorate/ports'
+import type { Members, PeerRemoval, PeersApi, Pins, Servers } from '@quorate/ports'
 import type { PeerDirectory } from '../../cluster/members/peer-directory.ts'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
@@ -13,6 +13,7 @@ import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { barredIn } from '../../pins/holders.ts'
 import { watchDrain } from '../../pins/placement/drain.ts'
 import type { HandOver } from '../../pins/placement/hand-over.ts'
+import { refuseLossWith } from '../../pins/placement/only-copies.ts'
 import { type RebalanceComponents, rebalance } from '../../pins/placement/rebalance.ts'
 import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
 import type { Holders } from './holders.ts'
@@ -120,14 +121,19 @@ async function remove(
   components: PeerOperationsComponents,
   init: PeerOperationsInit,
   peer: PeerIdString,
-  options: AbortOptions
+  options: PeerRemoval
 ): Promise<void> {
   const { members, servers } = components
   // Only a peer that responds is drained first. The copies of a failed peer are replaced after its removal. A storing
   // member with `uncounted` copies is not drained either: no pin depends on those copies, and the member must not be
   // able to delay its own removal.
-  const storing = members.list().find(({ id }) => id === peer)?.storing
-  if (members.ids().length > 1 && storing !== 'uncounted' && (await answers(components, init.id, peer, options))) {
+  const member = members.list().find(({ id }) => id === peer)
+  const isAlone = members.ids().length <= 1
+  const isCounted = member?.storing !== 'uncounted'
+  const isUp = isCounted ? !isAlone && (await answers(components, init.id, peer, options)) : member.status === 'alive'
+  if (!isUp && peer !== init.id && member?.holdsPins === true && !options.allowLoss)
+    await refuseLoss(components, init, peer, options)
+  if (isUp && isCounted && !isAlone) {
     try {
       for await (const { stuck, removed = 0 } of api.drain(peer, options)) {
         if (stuck === 0) continue
@@ -157,6 +163,23 @@ async function remove(
     if (errorCode(error) === 'peer-needed') await api.undrain(peer, options)
     throw error
   }
+}
+
+async function refuseLoss(
+  { pins, status }: PeerOperationsComponents,
+  init: PeerOperationsInit,
+  peer: PeerIdString,
+  options: AbortOptions
+): Promise<void> {
+  // The check must see every acknowledged pin. If the peer was the leader, that takes an election.
+  await retry(() => pins.refresh('linearizable', options), {
+    ...options,
+    firstPauseMs: ANSWER_INTERVAL_MS,
+    timeoutMs: FAILURE_TIMEOUT_MS,
+    isTemporary: (error) => errorCode(error) === 'consensus-unavailable'
+  })
+  const statuses = (call: AbortOptions) => status.all({ local: false, filter: undefined }, call)
+  await refuseLossWith(peer, { pins, statuses, handOver: init.handOver?.(peer, true) }, options)
 }
 
 async function* evenOut(

@@ -121,7 +121,7 @@ async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<
   const confirming = new Set(
     Object.entries(peerMap).flatMap(([id, { error, copies }]) => (error === '' && !copies.cluster_error ? [id] : []))
   )
-  for await (const pin of peer.pins.allocations('default', { signal })) {
+  for await (const pin of peer.pins.allocations('linearizable', { signal })) {
     // As in the response for a single pin, the status is `pinned` only if at least one holder responds and can confirm
     // its copy.
     const isConfirmed =

@@ -290,7 +290,9 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
 const isCallOptions = (argument: unknown): boolean =>
   typeof argument === 'object' &&
   argument !== null &&
-  Object.keys(argument).every((key) => ['signal', 'by', 'allowance', 'warn', 'withHidden', 'stated'].includes(key)) &&
+  Object.keys(argument).every((key) =>
+    ['signal', 'by', 'allowance', 'warn', 'withHidden', 'stated', 'allowLoss'].includes(key)
+  ) &&
   (argument as { signal?: unknown }).signal instanceof AbortSignal
 
 /** An IPFS node that has no blocks. */

@@ -72,7 +72,7 @@ describe('the routes of the REST API', () => {
       ['unpinPath', `/ipfs/${cidV0}`],
       ['unpinPath', '/ipns/example.org'],
       ['allocation', cidV1, 'linearizable'],
-      ['allocations', 'local'],
+      ['allocations', 'linearizable'],
       ['status', cidV0, { local: true }],
       ['statusAll', { local: false, filter: new Set<TrackerStatus>(['pinned']) }],
       ['status', cidV0, { local: false }],

@@ -33,10 +33,10 @@ export function peerRoutes(server: RouteServer, peer: ClusterPeer, agent: HttpAg
   server.object(routes.peersTransfer, async ({ query, signal }) => ({
     leader: await peer.peers.transfer(query.to, { signal })
   }))
-  server.none(routes.peerRemove, async ({ params, signal }) => {
+  server.none(routes.peerRemove, async ({ params, query, signal }) => {
     const status = () => agent?.members().find(({ id }) => id === params.peer)?.status
     const before = status()
-    await peer.peers.remove(params.peer, { signal })
+    await peer.peers.remove(params.peer, { ...query, signal })
     // Drop the removed peer from the list of nodes, unless it was running and has left by itself. In that case it stays
     // listed with the status `left`.
     if (before !== undefined && (before !== 'alive' || status() !== 'left')) agent?.forget?.(params.peer)

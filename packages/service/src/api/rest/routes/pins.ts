@@ -36,8 +36,8 @@ type Pinning = (pins: PinsApi, call: PinCall) => Promise<Pin>
 
 export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
-  server.stream(routes.allocations, ({ query, sender, signal }) =>
-    ofTypes(pins(sender).allocations(query.consistency, { signal, withHidden: sender?.isMirror }), query.filter, sender)
+  server.stream(routes.allocations, ({ query: { consistency = 'linearizable', filter }, sender, signal }) =>
+    ofTypes(pins(sender).allocations(consistency, { signal, withHidden: sender?.isMirror }), filter, sender)
   )
   server.object(routes.allocation, async ({ params, query, sender, signal, setHeader }) => {
     const { pin, stale } = await pins(sender).allocation(params.cid, query.consistency, {
