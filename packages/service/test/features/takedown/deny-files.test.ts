@@ -103,11 +103,14 @@ describe('a denylist file', { concurrency: true }, () => {
     })
   }
 
-  it('gets its rules back if a download empties it first, and then fails', async (t) => {
-    const { file, files, untilDenied } = await setUp(t)
+  it('keeps its rules while it is empty, and gets them back if a download fails after a comment', async (t) => {
+    const { file, files, denied, untilDenied } = await setUp(t)
     await writeFile(file, '/a\n')
     await files.set([file])
     await writeFile(file, '')
+    await files.set([file])
+    assert.deepEqual([denied(), files.unusable()], ['a', [file]])
+    await writeFile(file, '# no rules\n')
     await untilDenied('')
     await writeFile(file, '<html>')
     await untilDenied('a')

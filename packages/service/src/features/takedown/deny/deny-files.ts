@@ -22,7 +22,7 @@ const POLL_MS = 500
  */
 const SETTLE_MS = 1000
 /**
- * How long a file must stay without rules before its saved copy is deleted. A download may truncate the file long
+ * How long a file must stay without rules before its saved copy is deleted. A download may stall after the header long
  * before it fails.
  */
 const EMPTY_SETTLE_MS = 10 * 60_000
@@ -171,6 +171,9 @@ class DenyFile {
     const { table, problems, problemCount } = await parseDenylist(textOf(this.path), { signal }).finally(() => {
       this.#restsUntilMs = 2 * performance.now() - startMs
     })
+    // A download truncates the file before it can fail.
+    if (table.count === 0 && (await stat(this.path)).size === 0 && (await this.#earlierRules(signal)) !== undefined)
+      throw new Error('it is empty, as after a failed download. To drop its rules, write a comment into it')
     const earlier = problemCount > table.count ? await this.#earlierRules(signal) : undefined
     // A file with mostly invalid lines is probably a downloaded error page. It may add rules, but must not remove any.
     this.isUnusable = earlier === undefined ? problemCount > 0 && table.count === 0 : !extendsTable(table, earlier)
