@@ -65,6 +65,8 @@ export interface RaftConsensusInit {
 export interface UnpinOptions extends WriteOptions, RemovalOptions, Partial<ClaimScope> {
   /** The content is retained for at least this long, even if `cluster.keep_removed` is shorter. @default 0 */
   readonly leastKeptMs?: number
+  /** Whether `cluster.keep_removed` does not apply, because something else retains the content. @default false */
+  readonly skipsRetention?: boolean
 }
 
 export class RaftConsensus {
@@ -160,7 +162,8 @@ export class RaftConsensus {
    */
   async logSeries(
     write: SeriesWrite,
-    options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes' | 'replaces'> = {}
+    options: RemovalOptions &
+      Pick<UnpinOptions, 'bytes' | 'sharedBytes' | 'spareBytes' | 'replaces' | 'skipsRetention'> = {}
   ): Promise<OpResult> {
     if (write.pin !== undefined) checkPin(write.pin)
     const ending = { ...options, claimant: claimantOf(write.series) }
@@ -199,8 +202,8 @@ export class RaftConsensus {
    * Returns what the trash must record for a removal that is proposed at this moment: the time, the end of the
    * retention period, and who removes the pin.
    */
-  removal({ by = '', leastKeptMs = 0 }: UnpinOptions): Removal {
-    const keepMs = Math.ceil(Math.max(this.#init.keepRemovedMs ?? 0, leastKeptMs))
+  removal({ by = '', leastKeptMs = 0, skipsRetention }: UnpinOptions): Removal {
+    const keepMs = skipsRetention ? 0 : Math.ceil(Math.max(this.#init.keepRemovedMs ?? 0, leastKeptMs))
     return removalNow(by.slice(0, MAX_BY_LENGTH).toWellFormed(), keepMs)
   }
 

@@ -5,6 +5,7 @@
  *
  * - A peer whose disk is nearly full releases its copy (`pins/tracker/soft-copies.ts`).
  * - An owner's version is a leftover, and is retained only until `features/owners/sweeper.ts` needs its space.
+ *   `cluster.keep_removed` does not apply to it.
  *
  * Purging or erasing deletes the trash entry, which ends the retention. Restoring the pin makes it a version again.
  */

@@ -5,7 +5,7 @@ import { it, type TestContext } from 'node:test'
 import { defaultPinOptions, type NameVersions, publishVersionQuery, versionLimits } from '@quorate/client/api'
 import { ownedId } from '../../../src/features/names/own/labels.ts'
 import { saveSeries } from '../../../src/features/names/versions/saved-series.ts'
-import { emptySeries } from '../../../src/features/names/versions/series-writer.ts'
+import { emptySeries, SeriesWriter } from '../../../src/features/names/versions/series-writer.ts'
 import { droppedBy, withVersion } from '../../../src/features/names/versions/version-list.ts'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
 import { OldEntries } from '../../../src/pins/trash/old-entries.ts'
@@ -96,6 +96,23 @@ it("keeps an owner's protected version only if nobody else has the content", asy
   const versions = [b, a].map((cid, at) => ({ number: 2 - at, cid, atMs: 0, by: '' }))
   const series = { ...emptySeries(ownedId({ id: 'key', label: 'ann/blog' }), 1), versions }
   assert.deepEqual(await droppedBy(state, series, { cid: c, keep: 1 }), [versions[0]])
+})
+
+it("charges no quota for an owner's dropped version, even during keep_removed", async (t) => {
+  const server = await open(t)
+  const { state, pins } = server
+  await new OwnerLog(server).create('ann', NO_LIMITS, 1)
+  const [writer, id] = [new SeriesWriter(server), ownedId({ id: 'key', label: 'ann/blog' })]
+  for (const cid of [a, b])
+    await writer.change(async () => {
+      const series = state.series().get(id) ?? emptySeries(id, 1)
+      const pin = { ...(await pins.plan(defaultPinOptions)), cid }
+      return { series: await withVersion(state, series, { cid, keep: 1 }, { by: '', remembers: true }), pin, bytes: 10 }
+    }, {})
+  assert.deepEqual(
+    [state.owners.all.get('ann')?.bytes, (await state.owners.content('ann', a))?.removed?.pin.cid],
+    [10, a]
+  )
 })
 
 it('lists a restored version again, also in a backup and after 30 days', async (t) => {

@@ -181,9 +181,10 @@ export class LocalVersions implements VersionStore {
         .filter(([, name]) => ownedId(name) !== series.id)
     )
     const leaving = (await droppedBy(state, series, to)).filter((other) => !isNamed(others, other.cid, series))
-    const contents = this.#init.keepsRemoved()
-      ? []
-      : await Array.fromAsync(leaving, (one) => state.owners.content(owner, one.cid))
+    const contents =
+      this.#init.keepsRemoved() && !this.#init.remembers()
+        ? []
+        : await Array.fromAsync(leaving, (one) => state.owners.content(owner, one.cid))
     return contents.reduce((sum, content) => sum + (content?.claims.length === 1 ? content.bytes : 0), 0)
   }
 

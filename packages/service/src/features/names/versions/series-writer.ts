@@ -94,6 +94,15 @@ export function checkLasting(pin: Pin, wanted: Pick<PinOptions, 'mode' | 'expire
     )
 }
 
+/**
+ * Whether all retired content consists of an owner's dropped versions. These become leftovers at once, because the
+ * retention of `cluster.keep_removed` would count towards the owner's quota.
+ */
+const retiresOnlyLeftovers = ({ id, retired, former = [] }: Series): boolean =>
+  ownerIn(id) !== undefined &&
+  retired.length > 0 &&
+  retired.every((cid) => former.some((version) => version.cid === cid && version.untilMs > 0))
+
 export class SeriesWriter {
   readonly state: SeriesWriterComponents['state']
   readonly #parts: SeriesWriterComponents
@@ -129,7 +138,7 @@ export class SeriesWriter {
         if (pin?.type === 'meta-pin') retiredShards.set(pin.cid, await shards.prepare(pin, call))
       const result = await consensus.logSeries(
         { kind: 'series-write', ...write },
-        { ...call, bytes, sharedBytes, spareBytes }
+        { ...call, bytes, sharedBytes, spareBytes, skipsRetention: retiresOnlyLeftovers(write.series) }
       )
       if (result.ok) {
         // If the content is sharded, `finish` gives its shards the replication of the new claim.
