@@ -5,8 +5,8 @@
  * Each command loads its code only when it runs, so that `version`, `--help` and `init` do not load the libraries of
  * the daemon.
  *
- * The exit code is 0 for success and 1 for failure. The daemon, `state export` and some `migrate` commands
- * define their own exit codes.
+ * The exit code is 0 for success and 1 for failure. The daemon, `state export`, `state import` and some `migrate`
+ * commands define their own exit codes.
  */
 
 import { errorInLines, escapeOutput, printable, printableError } from '@quorate/base/printable'
@@ -279,7 +279,7 @@ function stateCommands(state: Argv, { io, exit }: Context): Argv {
           allocations: list(parsed.allocations),
           force: parsed.force === true
         }
-        await runStateImport(args, io)
+        exit(await runStateImport(args, io))
       }
     )
     .command('cleanup', 'forget the pins and the members of the cluster, and keep a backup', {}, async (parsed) => {

@@ -27,7 +27,7 @@ import { withLockedFolder } from './locked-folder.ts'
 /** An export is written in chunks of about this many characters. */
 const CHUNK_CHARACTERS = 256 * 1024
 
-/** The exit code if the file was written, but may lack pins that the cluster has acknowledged. */
+/** The exit code if an export may lack acknowledged pins, or if an import leaves out something of its file. */
 const INCOMPLETE = 4
 
 interface ExportConsents {
@@ -299,16 +299,18 @@ export interface ImportArguments {
 /**
  * Reads pins from a file and stages them in the data folder. The server commits them at its next start.
  *
+ * @returns the exit code
  * @throws {SyntaxError} if an allocation is not a peer ID, because no peer would then store the pins
  */
-export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<void> {
+export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
   const { parsePeerId } = await import('@quorate/client/api')
   const allocations = init.allocations.map(parsePeerId)
   const { refuseForeignRaft } = await import('../node/data-folder/raft-folder.ts')
   const { readClientFile } = await import('../node/data-folder/client-file.ts')
   const { stagePins } = await import('../state/import/imported-pins.ts')
   const { isFormerTree, readPins } = await import('../state/import/pin-json.ts')
-  await withLockedFolder(init.folder, io, async (config, questions) => {
+  const { reportOmissions } = await import('./import-omissions.ts')
+  return await withLockedFolder(init.folder, io, async (config, questions) => {
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
       throw new Error(
@@ -319,7 +321,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
     // crash the process.
     await using file = init.file === undefined ? undefined : await open(init.file)
     const what = 'The pins of the cluster will be replaced by those of the file when this peer is started.'
-    if (!init.force && !(await questions.confirm(what))) return
+    if (!init.force && !(await questions.confirm(what))) return 0
     const source = file?.createReadStream({ highWaterMark: 256 * 1024 }) ?? io.stdin
     const pins = readPins(source as AsyncIterable<Uint8Array>, init.file ?? 'standard input')
     const keepingTreesPrivate = (pin: Pin): Pin => {
@@ -344,6 +346,10 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
     io.err(
       `${count} pins read in ${seconds.toFixed(1)} s. Start the peer to bring them into the cluster; its members stay as they are.\n`
     )
+    const omitted = await reportOmissions(config, io)
+    if (omitted === 0) return 0
+    io.err(`The import is staged, but ${omitted} of its pins will not be imported as they are in the file\n`)
+    return INCOMPLETE
   })
 }
 

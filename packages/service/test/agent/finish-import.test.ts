@@ -1,9 +1,18 @@
 import assert from 'node:assert/strict'
+import { hash } from 'node:crypto'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { BadRequestError, ConsensusUnavailableError, defaultPinOptions, type Pin } from '@quorate/client/api'
+import {
+  BadRequestError,
+  ConsensusUnavailableError,
+  defaultPinOptions,
+  newShareId,
+  type Pin,
+  shareMarks
+} from '@quorate/client/api'
+import { isEndedShare } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import { finishImport } from '../../src/agent/server/finish-import.ts'
 import { pendingImports } from '../../src/agent/server/pending-imports.ts'
@@ -116,6 +125,24 @@ describe('an import', () => {
     await erasures.end(testCid(1), [], { isComplete: true, isRepeat: false, shards: [] }, {})
     assert.deepEqual(await server.importPins([1, 2, 3].map((number) => testPin(number))), { pinned: 2, unpinned: 0 })
     assert.deepEqual(new Set(await server.pinned()), new Set([2, 3].map(testCid)))
+  })
+
+  it('keeps the link of a live share, and leaves the link of an ended share off', async (t) => {
+    const { pins, state, importPins } = await open(t)
+    const metadata = { [shareMarks.path]: '/file', [shareMarks.key]: 'key' }
+    const [live, ended] = [a, b].map((cid) => newShareId(cid, 0, hash('sha256', 'key', 'buffer'))) as [string, string]
+    for (const cid of [live, ended]) await pins.pin(cid, { ...defaultPinOptions, metadata })
+    const exported = await Array.fromAsync([live, ended], async (cid) => ({ ...(await state.get(cid))!, name: 'file' }))
+    await pins.unpin(ended)
+    await importPins(exported)
+    const listed = await Array.fromAsync([live, ended], async (cid) => (await pins.listed(cid))!)
+    assert.deepEqual(
+      listed.map((pin) => [pin.name, isEndedShare(pin)]),
+      [
+        ['file', false],
+        ['file', true]
+      ]
+    )
   })
 
   it('repeats a command while the cluster is unavailable, and spares a pin that has got a name meanwhile', async (t) => {

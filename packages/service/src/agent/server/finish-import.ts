@@ -10,16 +10,16 @@ import { ApiError, type CidString, isPrivate, type Pin } from '@quorate/client/a
 import { ownerIn } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import { importedWithoutLink } from '../../features/backups/index.ts'
 import type { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import { FeatureOffError } from '../../state/feature-levels.ts'
-import { commitStagedPins, type ImportTarget, isStaged } from '../../state/import/imported-pins.ts'
+import { commitStagedPins, type ImportTarget, isErasedIn, isStaged } from '../../state/import/imported-pins.ts'
 import type { StoredNames } from '../../state/names/stored-name.ts'
 import { type ClaimedPin, claimOf, idIn, OPERATORS, UPLOAD } from '../../state/pins/claims.ts'
 import { cidFromBytes, decodePin, encodePin, privacyBits } from '../../state/pins/pin-codec.ts'
 import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { hashOfCid } from '../../state/takedown/stored-denial.ts'
 
 /** How long an import with private pins waits for the leader of a new cluster to raise the feature level. */
 const LEVEL_MS = 10_000
@@ -60,7 +60,7 @@ export async function finishImport(
 
   /** Returns false, and logs why, if the import must not remove a pin or replace it by `imported`. */
   async function mayChange(cid: CidString, imported: Pin | undefined, labelOf: LabelOf): Promise<boolean> {
-    if (imported && state.denials.all.size > 0 && state.denials.all.get(hashOfCid(cid))?.erasedIndex) {
+    if (imported && isErasedIn(state, cid)) {
       logger.warn({ cid }, 'the import leaves out this pin, because its content was erased')
       return false
     }
@@ -68,6 +68,13 @@ export async function finishImport(
     const reason = present && (imported === undefined || weakens(imported, present)) && whyNeeded(present, labelOf(cid))
     if (reason) logger.warn({ cid }, `the import leaves this pin as it is, because ${reason}`)
     return !reason
+  }
+
+  async function withoutEndedLink(record: Uint8Array): Promise<Uint8Array> {
+    const imported = decodePin(record).pin
+    const { pin, isLinkOff } = await importedWithoutLink(state, imported)
+    if (isLinkOff) logger.warn({ cid: pin.cid }, 'the import leaves the link of this share off')
+    return pin === imported ? record : encodePin(pin)
   }
 
   let levelUntilMs: number | undefined
@@ -100,7 +107,9 @@ export async function finishImport(
         Promise.all(given.pins.map((record) => decodePin(record).pin).map((pin) => mayChange(pin.cid, pin, labelOf))),
         Promise.all(given.unpins.map((bytes) => mayChange(cidFromBytes(bytes), undefined, labelOf)))
       ])
-      const allowed = await Promise.all(given.pins.filter((_record, at) => mayPin[at]).map(withPrivacy))
+      const allowed = await Promise.all(
+        given.pins.filter((_record, at) => mayPin[at]).map((record) => withoutEndedLink(record).then(withPrivacy))
+      )
       const pins = allowed.filter((record) => record !== undefined)
       const unpins = given.unpins.filter((_bytes, at) => mayUnpin[at])
       await consensus.logImport({ ...given, pins, unpins }, { signal, by: 'state import' })

@@ -13,7 +13,8 @@ import { answerBackupState, remoteBackupState } from './remote-state.ts'
 import { backupRoutes } from './routes.ts'
 import { openSchedule } from './scheduled/on-server.ts'
 
-// Used by `quorate-service state export`.
+// Used by `quorate-service state export` and `state import`.
+export { importedWithoutLink } from './restored-shares.ts'
 export { readLine } from './saved-pins.ts'
 
 type Api = 'backup'

@@ -1,9 +1,11 @@
-/** Keeps a restore from turning on the link of a share, because a backup cannot know whether it has ended since. */
+/** Keeps a restore or an import from turning on the link of a share, because a file cannot know whether it has ended since. */
 
-import { hasShareMarks, type Pin, readShareId, withoutShareMarks } from '@quorate/client/api'
+import { hasShareMarks, type Pin, type PinClaim, readShareId, withoutShareMarks } from '@quorate/client/api'
 import type { Pins } from '@quorate/ports'
-import { clusterClock, isEndedShare, withShareEnded } from '@quorate/rules'
+import { clusterClock, creatorsPin, isEndedShare, withShareEnded } from '@quorate/rules'
+import { idIn } from '../../state/pins/claims.ts'
 import { MIRRORED_FROM } from '../../state/pins/marks.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
 
 /**
  * Returns the pin to restore, which keeps a share's content but not its link. A share that is live stays so, because a
@@ -21,4 +23,25 @@ export async function withoutLink(
   if (isEndedShare(saved) || clusterClock.hasPassed(share.expireAtMs ?? Infinity)) return { pin }
   const present = await pins.listed(saved.cid)
   return present === undefined || isEndedShare(present) ? { pin, isLinkOff: true } : { pin }
+}
+
+/**
+ * Like `withoutLink`, for `state import`. An import does replace the operators' claim, so a share that the operators or
+ * a mirror keep alive retains its marks.
+ *
+ * @param state - undefined if the peer has no state yet
+ */
+export async function importedWithoutLink(
+  state: Pick<PinsetState, 'claims'> | undefined,
+  imported: Pin
+): ReturnType<typeof withoutLink> {
+  if (readShareId(imported.cid) === undefined) return { pin: imported }
+  const claims = ((await state?.claims(imported.cid))?.claims ?? []).map(({ claimant, pin }) => ({
+    holder: idIn(claimant, 'mirror') === undefined ? claimant : 'mirror',
+    id: '',
+    pin
+  }))
+  const none = async (): Promise<undefined> => undefined
+  if ((await creatorsPin(claims as PinClaim[], none)) !== undefined) return { pin: imported }
+  return await withoutLink({ listed: none }, imported)
 }

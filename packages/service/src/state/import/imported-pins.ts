@@ -12,14 +12,16 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type AbortOptions, joinSorted } from '@quorate/base'
 import { exists, syncFolder } from '@quorate/base/disk'
-import type { Pin } from '@quorate/client/api'
+import type { CidString, Pin } from '@quorate/client/api'
 import { clusterClock } from '@quorate/rules'
 import { syncAll } from '../../node/data-folder/move-folder.ts'
 import { batchLimits, type Operation } from '../log/ops.ts'
 import { cidToBytes, decodePin, encodePin } from '../pins/pin-codec.ts'
 import { pinKey } from '../pins/pin-writes.ts'
+import type { PinsetState } from '../pinset-state.ts'
 import { scan } from '../store/level-store.ts'
 import { PIN_PREFIX, StateStore, type StoreWrite } from '../store/state-store.ts'
+import { hashOfCid } from '../takedown/stored-denial.ts'
 
 /** The number of pins in one write to the database. */
 const WRITE_PINS = 2_000
@@ -84,6 +86,10 @@ export async function* stagedPins(folder: string): AsyncGenerator<Pin> {
 }
 
 export const isStaged = (folder: string): Promise<boolean> => exists(folder)
+
+/** An import leaves out the pins of erased content. */
+export const isErasedIn = ({ denials }: Pick<PinsetState, 'denials'>, cid: CidString): boolean =>
+  denials.all.size > 0 && Boolean(denials.all.get(hashOfCid(cid))?.erasedIndex)
 
 /** Returns false only if no server has a staged import. See `agent/server/pending-imports.ts`. */
 export type MayImport = (options: AbortOptions) => Promise<boolean>
