@@ -45,12 +45,12 @@ export const identityOf = ({ folder }: World): string => join(folder, 'identity'
 /** Runs `quorate-ctl backup`. `results` are the objects that it has printed. */
 export async function runBackup<T>(
   world: World,
-  at: string | undefined,
+  { at, hasNames }: { readonly at?: string | undefined; readonly hasNames?: boolean },
   ...words: string[]
 ): Promise<{ code: number | null; results: T[]; said: string }> {
   const { cluster } = world
   // The keys of names are not sent to clients.
-  const { daemon } = cluster.peer(at, words.includes('names') ? cluster.servers : cluster.running)
+  const { daemon } = cluster.peer(at, hasNames ? cluster.servers : cluster.running)
   const key = existsSync(identityOf(world)) ? ['--identity-file', identityOf(world)] : []
   const { code, stdout, stderr } = await daemon.ctl('--enc', 'json', 'backup', ...words, ...key, targetOf(world))
   const results = (stdout.match(/^\{$.*?^\}$/gms) ?? []).map((text): T => JSON.parse(text))
@@ -73,7 +73,7 @@ export function mustKeep(rule: string, backups: readonly Backup[]): Backup[] {
 
 /** Checks that `backup ls` shows the backups of the model, and no others. */
 export async function checkListing(world: World): Promise<void> {
-  const { code, results, said } = await runBackup<{ id: string; complete: boolean }>(world, undefined, 'ls')
+  const { code, results, said } = await runBackup<{ id: string; complete: boolean }>(world, {}, 'ls')
   demand(code === 0, 'backup-code', said)
   const shown = results.map(({ id, complete }) => `${id} ${complete}`).sort()
   const expected = world.backups.map(({ id, isComplete }) => `${id} ${isComplete}`).sort()

@@ -223,9 +223,24 @@ it('lets only an admin set the period of a tree, keeps it in backups, and report
     assert.match(await ctl('--owner', 'ann', 'files', 'status'), /History: +7d/)
     assert.match((await first.ctl('doctor')).stdout, /warning +settings .*keep_removed: 0s on peer1; 1h\S* on peer2/)
 
+    const nightly = mirrorAt(first)
+    nightly.set('file', 'saved')
+    await nightly.sync('--job', 'nightly')
     await ctl('backup', 'create', join(tmpdir(), 'backup'))
     const other = mirrorAt((await bootstrapCluster(1))[0]!)
     await other.ctl('backup', 'restore', '--omit=shares', join(tmpdir(), 'backup'))
     assert.match(await other.ctl('--owner', 'ann', 'files', 'status'), /History: +7d/)
+
+    // The backup has no record of the job, so the job must not overwrite a restored file unasked.
+    other.set('file', 'newer')
+    for (const hasCache of [true, false]) {
+      if (!hasCache) fs.rmSync(join(tmpdir(), 'cache'), { recursive: true })
+      const { code, stderr } = await other.attempt('sync', '--job', 'nightly', other.source, '/m')
+      assert.match(`${code} ${stderr}`, /^1 .*no record that this job.*run once with --overwrite-conflicts/)
+      assert.equal(await other.ctl('cat', '/m/file'), 'saved')
+    }
+    await other.sync('--job', 'nightly', '--overwrite-conflicts')
+    other.set('file', 'newest')
+    await other.sync('--job', 'nightly')
   })
 })

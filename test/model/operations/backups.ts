@@ -67,8 +67,9 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   if (args.damage) await damageTarget(world, args.damage)
   if (args.names && !existsSync(targetOf(world))) await writeFile(identityOf(world), IDENTITY)
   const hasNames = args.names !== undefined && existsSync(identityOf(world))
-  const words = hasNames ? ['--include', 'names'] : ['--omit=names']
-  const { code, results, said } = await runBackup<Created>(world, args.at, 'create', ...words)
+  // An encrypted target gets the names without an option.
+  const words = hasNames ? [] : ['--omit=names']
+  const { code, results, said } = await runBackup<Created>(world, { at: args.at, hasNames }, 'create', ...words)
   const [made] = results
   demand(made !== undefined && code === (made.complete ? 0 : INCOMPLETE), 'backup-code', said)
   demand(made.complete || world.hadFault || world.mayHaveLeftovers || !world.isComplete, 'backup-code', said)
@@ -122,7 +123,7 @@ export const backupOperations: Operations = {
       if (backups.length < 2) return false
       const named = remove === undefined ? undefined : backupOf(world, remove)
       const words = [...(keep ? `--keep-${keep}`.split(/-(?=\d)/) : []), ...(named ? ['--remove', named.id] : [])]
-      const { code, results, said } = await runBackup<{ removed: string[] }>(world, undefined, 'prune', ...words)
+      const { code, results, said } = await runBackup<{ removed: string[] }>(world, {}, 'prune', ...words)
       // "Prune removes nothing while it cannot tell what a kept backup needs."
       demand(code === 0 || (code === DAMAGED && world.isTargetHarmed), 'backup-code', said)
       world.backups = backups.filter(({ id }) => !results[0]?.removed.includes(id))

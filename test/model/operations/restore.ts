@@ -90,6 +90,12 @@ function exposeSaved({ pins, owners, trees }: Backup): void {
   for (const { roots, isPublic } of trees) for (const root of isPublic ? roots : []) root.expose()
 }
 
+/** Whether the cluster certainly has no pins, no content of owners and no trees. */
+const isEmpty = async ({ cluster, trees, entries }: World): Promise<boolean> =>
+  trees.values().every(({ roots }) => roots.length === 0) &&
+  !entries.some(({ mayBePinned, isOwned }) => mayBePinned || isOwned) &&
+  (await cluster.pins()).length === 0
+
 async function restore(world: World, chosen: Backup | undefined, args: Args): Promise<void> {
   const candidates = chosen ? [chosen] : defaultsOf(world)
   // No pin of a backup may expire during its restore.
@@ -101,10 +107,18 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
   const withNames = args.names && world.names.size === 0 && candidates.every((it) => it === undefined || it.names)
   const fresh = world.entries.filter(({ mayBePinned }) => !mayBePinned)
   const isFollowing = world.entries.some(({ claims }) => claims.has('follow'))
-  const words = [...(chosen ? ['--backup', chosen.id] : []), ...(withNames ? ['--include', 'names'] : []), '--omit=all']
+  // An empty cluster takes the names without an option.
+  const isByDefault = withNames && (await isEmpty(world))
+  const kinds = isByDefault ? ['--omit=tokens,shares'] : [...(withNames ? ['--include', 'names'] : []), '--omit=all']
+  const words = [...(chosen ? ['--backup', chosen.id] : []), ...kinds]
   for (const backup of candidates) if (backup !== undefined) exposeSaved(backup)
   const startMs = Date.now()
-  const { code, results, said } = await runBackup<Restored>(world, args.at, 'restore', ...words)
+  const { code, results, said } = await runBackup<Restored>(
+    world,
+    { at: args.at, hasNames: Boolean(withNames) },
+    'restore',
+    ...words
+  )
   const [report] = results
   if (report === undefined && code === DAMAGED && candidates.some((it) => it?.isHarmed)) return
   const backup = world.backups.find(({ id }) => id === report?.backup)
