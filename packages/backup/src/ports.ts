@@ -111,6 +111,8 @@ export interface BackupSource {
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
   /** Returns the number of the cluster's own IPNS names. */
   nameCount?(signal: AbortSignal): Promise<number>
+  /** Returns the number of registered services and checks, even if `extra` refuses to send them. */
+  serviceCount?(signal: AbortSignal): Promise<number>
   /**
    * Returns one JSON value for each owner, and one for each of their pending pins, whose content has not been fetched
    * yet.

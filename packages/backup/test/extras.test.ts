@@ -54,13 +54,15 @@ describe('the names, services and tokens', () => {
     await assert.rejects(backUp({ extras: ['names'], omit: ['names'] }), { code: 'bad-request' })
   })
 
-  it('are reported if an unencrypted target lacks keys that exist', async () => {
+  it('are reported if an unencrypted target lacks keys or services that exist', async () => {
     target.isEncrypted = false
-    assert.equal(await backUp(), '; names')
-    assert.equal(await backUp({ extras: ['tokens'], omit: ['names'] }), 'tokens; ')
+    assert.equal(await backUp(), '; names,services')
+    assert.equal(await backUp({ extras: ['tokens'], omit: ['names', 'services'] }), 'tokens; ')
     source.nameCount = async () => 0
+    assert.equal(await backUp({ extras: ['services'] }), 'services; ')
+    source.extra = async (kind) => (kind === 'tokens' ? saved.tokens : {})
     const { omitted, warnings } = await createBackup({ source, target }, {}, signal)
-    assert.deepEqual([omitted, warnings.length], [[], 2])
+    assert.deepEqual([omitted, warnings.length], [[], 1])
   })
 
   it('are reported if a node that is down has services', async () => {
@@ -70,11 +72,15 @@ describe('the names, services and tokens', () => {
     down.unsaved = 2
     assert.equal(await backUp(), 'names,services,tokens; services')
     assert.equal(await backUp({ omit: ['services'] }), 'names,tokens; ')
+    target.isEncrypted = false
+    assert.equal(await backUp({ omit: ['names'] }), '; services')
   })
 
   it('do not cost the content its backup if the caller may not read them', async () => {
     source.extra = () => Promise.reject(new ApiError('role-missing', 'it needs the role admin'))
     assert.equal(await backUp(), '; names')
+    Object.assign(source, { serviceCount: async () => 1 })
+    assert.equal(await backUp(), '; names,services')
     await assert.rejects(backUp({ extras: ['tokens'] }), { code: 'role-missing' })
   })
 

@@ -166,6 +166,11 @@ export class BackupCalls {
     return await this.#send.object(routes.backupExtra, { kind }, {}, options)
   }
 
+  /** Counts the registered services and checks of all nodes. Unlike `extra`, it needs only the role `read`. */
+  async serviceCount(options: AbortOptions = {}): Promise<number> {
+    return ((await this.#send.object(routes.backupServiceCount, {}, {}, options)) as { count: number }).count
+  }
+
   /**
    * Restores the result of `extra`, by adding the services, tokens or names that the cluster lacks.
    *

@@ -221,20 +221,22 @@ function leftOutOf(servers: readonly BackupRecord[], maker: PeerIdString | undef
 }
 
 /**
- * Whether a server's backups cannot have the keys of the cluster's names, and its configuration does not ask for that.
+ * Whether a server's backups leave out the keys of names or registered services, and its configuration does not ask for
+ * that. Tokens do not count, because an admin can create new ones.
  */
-export const backupsLackKeys = ({ servers, leftOut }: BackupSchedule): boolean =>
-  servers.some(
-    ({ peer, includes }) =>
-      includes?.includes('names') === false && leftOut.some((one) => one.peer === peer && one.kinds.includes('names'))
+export const backupsLackData = ({ servers, leftOut }: BackupSchedule): boolean =>
+  servers.some(({ peer, includes }) =>
+    leftOut.some(
+      (one) => one.peer === peer && one.kinds.some((kind) => kind !== 'tokens' && includes?.includes(kind) === false)
+    )
   )
 
 /**
  * Whether the `backup` alert should be raised: a backup is overdue, a run has failed, a target is damaged, or the
- * backups lack keys.
+ * backups lack keys or services.
  */
 export const backupsFail = (schedule: BackupSchedule): boolean =>
-  schedule.isOverdue || schedule.failures.length + schedule.damage.length > 0 || backupsLackKeys(schedule)
+  schedule.isOverdue || schedule.failures.length + schedule.damage.length > 0 || backupsLackData(schedule)
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 

@@ -230,7 +230,8 @@ describe('doctor', () => {
     )
     assert.match(judge({ ...whole, includes: ['services'], omits: ['names', 'tokens'] }), /^ok/)
     assert.match(judge({ ...whole, saved: ['names', 'tokens'] }), /^warning.*leave out the registered services/)
-    assert.match(judge(whole, { includes: ['names', 'tokens'] }), /^warning.*alpha leave out the registered services/)
+    assert.match(judge(whole, { includes: ['names', 'tokens'] }), /^problem.*alpha leave out the registered services/)
+    assert.match(judge({ ...whole, includes: ['names', 'services'] }), /^warning.*leave out the access tokens/)
 
     const verified = { targetId: 'one', atMs: 2, damagedFiles: 0, affectedPins: 0, coldFiles: 0 }
     const damaged = { verified: { ...verified, atMs: 1, damagedFiles: 1, affectedPins: 2 } }

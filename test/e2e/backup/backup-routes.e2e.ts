@@ -201,6 +201,8 @@ describe('the routes of backups', () => {
     const body = JSON.stringify({ name: 'web', port: 80 })
     assert.ok((await fetch(`http://127.0.0.1:${oldConsul}/v1/agent/service/register`, { method: 'PUT', body })).ok)
     const [kept, revoked] = [await a.client.tokenCreate({ role: 'read' }), await a.client.tokenCreate({ role: 'pin' })]
+    const counter = clusterSource(createClient({ baseUrl: a.api, token: kept.token }))
+    assert.equal(await counter.serviceCount!(signal), 1)
     const source = clusterSource(client.client)
     const tokens = await source.extra('tokens', signal)
     assert.ok(!JSON.stringify(tokens).includes(kept.token.slice(-43)))

@@ -136,7 +136,8 @@ it('stays through recover and state import, and an export says that it lacks it'
   assert.match((await offline(server, 'state', 'export', '-f', file)).stderr, warning)
   await appendFile(file, JSON.stringify({ cid: cids.erased }))
   assert.equal((await offline(server, 'recover', '--peers', server.id, '--yes')).code, 0)
-  assert.equal((await offline(server, 'state', 'import', '--force', file)).code, 0)
+  const imported = await offline(server, 'state', 'import', '--force', file)
+  assert.deepEqual([imported.code, imported.stderr.includes(`${cids.erased} is left out`)], [4, true], imported.stderr)
   await mkdir(join(folder, 'backup'))
   await server.start([], { CLUSTER_BACKUP_TARGET: join(folder, 'backup'), CLUSTER_BACKUP_INTERVAL: '1h' }).ready()
   assert.deepEqual(await listOf(server), saved)
@@ -166,8 +167,9 @@ it('is only for admins. A backup with the role read lacks the reasons', async ()
       await assert.rejects(denials.remove(content), { status: 403 })
     assert.doesNotMatch(JSON.stringify(await Array.fromAsync(backup.series())), /notice|bad one/)
     if (role === 'pin') continue
-    const { stdout, stderr } = await server.ctl('--token', token, 'backup', 'create', join(folder, 'read'))
-    assert.match(stdout + stderr, /saved without its reasons/)
+    const create = ['--token', token, 'backup', 'create', join(folder, 'read')]
+    assert.match((await server.ctl(...create)).stderr, /incomplete.*leaves out the reasons for \d+ denial/)
+    assert.doesNotMatch((await server.ctl(...create, '--omit=reasons')).stderr, /the reasons for/)
   }
   await succeed(other, 'backup', 'restore', join(folder, 'read'))
   const { reason, variants } = await other.client.denials.remove(cids.bad)

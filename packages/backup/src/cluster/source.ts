@@ -1,7 +1,14 @@
 /** Reads the pins and the content of a cluster for a backup, through the HTTP API of one of its peers. */
 
 import { freeBytes, slicesOf } from '@quorate/base'
-import { backupLimits, isDenialsLine, linesOfDenials, type QuorateClient, TransportError } from '@quorate/client'
+import {
+  ApiError,
+  backupLimits,
+  isDenialsLine,
+  linesOfDenials,
+  type QuorateClient,
+  TransportError
+} from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
@@ -76,6 +83,14 @@ export function clusterSource(client: QuorateClient): BackupSource {
       return denials ? [...lines.filter((line) => !isDenialsLine(line)), ...linesOfDenials(denials)] : lines
     },
     owners: (signal) => calls.repeated(() => Array.fromAsync(client.backup.owners({ signal })), signal),
+    serviceCount: (signal) =>
+      calls
+        .repeated(() => client.backup.serviceCount({ signal }), signal)
+        .catch((error: unknown) => {
+          // For 0.26.0: it lacks the route, so the backup can only warn that it may lack services.
+          if (error instanceof ApiError && error.status === 404) return 0
+          throw error
+        }),
     // A wrong count of zero would let prune remove the last backup that has the keys, so no error is ignored.
     nameCount: async (signal) => (await calls.repeated(() => client.names.list({ signal }), signal)).length
   }

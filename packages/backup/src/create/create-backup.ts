@@ -3,7 +3,7 @@
  * the target does not have yet, and finally the manifest, which makes the backup visible.
  */
 
-import { denialsOfLine, isDenialsLine, policyRulesCodec } from '@quorate/client/api'
+import { denialsOfLine, groupDenials, isDenialsLine, policyRulesCodec } from '@quorate/client/api'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
 import type { Omission } from '../format/extras.ts'
@@ -55,6 +55,8 @@ export interface CreateProgress {
 }
 
 export interface CreateOptions extends LockOptions, ExtrasOptions {
+  /** Accepts a list of denied content without its reasons, which only an admin may read. @default false */
+  readonly allowsNoReasons?: boolean | undefined
   /** Called with the current progress, including once for each newly stored block. */
   readonly onProgress?: ((progress: CreateProgress) => void) | undefined
   /** Size at which a CAR file is closed and a new one is started. @default 8 MiB */
@@ -66,10 +68,10 @@ export interface CreateResult {
   /** The pins whose content is incomplete. At most 100,000 are listed; `backup.missingCount` has the full number. */
   readonly missing: readonly MissingPin[]
   /**
-   * The keys of names and the services of silent nodes, if the backup lacks them and `omit` did not ask for that. The
-   * caller must report this.
+   * The keys of names, the services and the reasons for denials, if the backup lacks them and the options did not ask
+   * for that. The caller must report this.
    */
-  readonly omitted: readonly Omission[]
+  readonly omitted: readonly Omission<'names' | 'services' | 'reasons'>[]
   readonly newBlockCount: number
   readonly newBytes: number
   /** True if the pins are the same as in the previous backup, so they were not read again. */
@@ -77,8 +79,8 @@ export interface CreateResult {
   /** The paths of the damaged files that this backup came across. */
   readonly damaged: readonly string[]
   /**
-   * Warnings for the user: one for each damaged file, one if a clock is wrong, one if the list of denied content
-   * was saved without its reasons, and one for services or tokens that were not saved.
+   * Warnings for the user: one for each damaged file, one if a clock is wrong, and one for services or tokens that
+   * were not saved.
    */
   readonly warnings: readonly string[]
 }
@@ -107,7 +109,7 @@ export async function createBackup(
   const before = await newestBackup(target, signal)
   const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
-  const { namesLeftOut, omitted, ...read } = await readExtras(source, target, options, signal)
+  const { namesLeftOut, ...read } = await readExtras(source, target, options, signal)
   const extras: Partial<Record<ExtraKind | 'series' | 'owners' | 'policy', unknown>> = read.saved
   const series = (await source.series?.(signal)) ?? []
   if (series.length > 0) extras.series = series
@@ -156,8 +158,13 @@ export async function createBackup(
     warnings.push(
       `backup ${before.id} is dated in the future. Check the clock of this machine and of the one that made it`
     )
-  if (series.some((line) => isDenialsLine(line) && denialsOfLine(line)[0]?.reason === ''))
-    warnings.push('the list of denied content is saved without its reasons. They need the role admin')
+  const omitted: CreateResult['omitted'][number][] = [...read.omitted]
+  const unexplained = series
+    .filter(isDenialsLine)
+    .flatMap(denialsOfLine)
+    .filter(({ reason }) => reason === '')
+  if (unexplained.length > 0 && options.allowsNoReasons !== true)
+    omitted.push({ kind: 'reasons', count: groupDenials(unexplained).length, reason: 'they need the role admin' })
   const { newBlockCount, newBytes } = run.progress
   return { backup, missing, omitted, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }
 }

@@ -18,7 +18,7 @@ export interface ExtrasOptions {
 export interface Extras {
   readonly saved: Partial<Record<ExtraKind, unknown>>
   readonly namesLeftOut: number
-  readonly omitted: readonly Omission[]
+  readonly omitted: readonly Omission<'names' | 'services'>[]
   readonly warnings: readonly string[]
 }
 
@@ -42,29 +42,37 @@ export async function readExtras(
 ): Promise<Extras> {
   const saved: Extras['saved'] = {}
   const warnings: string[] = []
-  let reason = NOT_ENCRYPTED
+  const lacking = { names: { count: 0, reason: NOT_ENCRYPTED }, services: { count: 0, reason: NOT_ENCRYPTED } }
   for (const kind of extraKinds) {
     const isRequired = extras.includes(kind)
     if (omit.includes(kind) || (kind === 'names' && !isEncrypted)) continue
     try {
       const json = await source.extra(kind, signal)
       if (isEncrypted || isRequired) saved[kind] = json
-      else if (itemsOf(kind, json).length > 0)
+      if (kind === 'services') lacking.services = lackingServices(json, kind in saved)
+      else if (!(kind in saved) && itemsOf(kind, json).length > 0)
         warnings.push(`the ${kind} are saved only with --include ${kind}, because ${NOT_ENCRYPTED}`)
     } catch (error) {
       if (isRequired || !isRefusal(error)) throw error
-      if (kind === 'names') reason = `the peer refuses to send them (${errorMessage(error)})`
-      else if (isEncrypted) warnings.push(`the ${kind} are not saved: ${errorMessage(error)}`)
+      const reason = `the peer refuses to send them (${errorMessage(error)})`
+      if (kind !== 'tokens')
+        lacking[kind] = { count: kind === 'names' ? 0 : ((await source.serviceCount?.(signal)) ?? 0), reason }
+      if (kind !== 'names' && isEncrypted) warnings.push(`the ${kind} are not saved: ${errorMessage(error)}`)
     }
   }
-  const silent = silentNodesOf(saved.services)
-  for (const { name } of silent)
+  for (const { name } of silentNodesOf(saved.services))
     warnings.push(`the node ${JSON.stringify(name)} did not answer, so any services that it has are not saved`)
-  const count = saved.names === undefined ? ((await source.nameCount?.(signal)) ?? 0) : 0
-  const unsaved = silent.reduce((sum, { unsaved = 0 }) => sum + unsaved, 0)
-  const omitted = [
-    { kind: 'names' as const, count, reason },
-    { kind: 'services' as const, count: unsaved, reason: 'a node did not answer' }
-  ].filter((one) => one.count > 0 && !omit.includes(one.kind))
-  return { saved, namesLeftOut: count, omitted, warnings }
+  if (saved.names === undefined) lacking.names.count = (await source.nameCount?.(signal)) ?? 0
+  // Missing tokens are no omission, because an admin can create new ones.
+  const omitted = (['names', 'services'] as const)
+    .map((kind) => ({ kind, ...lacking[kind] }))
+    .filter(({ kind, count }) => count > 0 && !omit.includes(kind))
+  return { saved, namesLeftOut: lacking.names.count, omitted, warnings }
+}
+
+function lackingServices(json: unknown, isSaved: boolean): Omit<Omission, 'kind'> {
+  const silent = silentNodesOf(json).reduce((sum, { unsaved = 0 }) => sum + unsaved, 0)
+  return isSaved
+    ? { count: silent, reason: 'a node did not answer' }
+    : { count: silent + itemsOf('services', json).length, reason: NOT_ENCRYPTED }
 }

@@ -32,14 +32,15 @@ export async function printResult({ io, json }: Context, value: object, lines: r
   })
 }
 
-const omittedItems: Readonly<Record<RestoredKind, (count: number) => string>> = {
+const omittedItems: Readonly<Record<RestoredKind | 'reasons', (count: number) => string>> = {
   names: (count) => `the keys of ${counted(count, 'name')}`,
   services: (count) => counted(count, 'service'),
   tokens: (count) => counted(count, 'access token'),
+  reasons: (count) => `the reasons for ${counted(count, 'denial')}`,
   shares: (count) => `the links of ${counted(count, 'share')}`
 }
 
-export const layoutOmission = ({ kind, count, reason }: Omission<RestoredKind>): string =>
+export const layoutOmission = ({ kind, count, reason }: Omission<keyof typeof omittedItems>): string =>
   `${omittedItems[kind](count)}, because ${reason}`
 
 export const backupJson = (backup: BackupInfo): object => ({

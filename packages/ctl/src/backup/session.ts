@@ -96,13 +96,14 @@ const KEY_ADVICE = '. Use --password-file, --identity-file or QUORATE_BACKUP_PAS
 const NEW_KEY_ADVICE = `${KEY_ADVICE}. To let the provider of the bucket read the backups, add --unencrypted`
 
 /** Parses the options `--include` and `--omit`. With `all`, one option gets the kinds that the other does not name. */
-export function readKinds<Kind extends string>(
+export function readKinds<Kind extends string, Omitted extends string = never>(
   args: Arguments,
-  kinds: readonly Kind[]
-): { readonly extras: readonly Kind[]; readonly omit: readonly Kind[] } {
+  included: readonly Kind[],
+  onlyOmitted: readonly Omitted[] = []
+): { readonly extras: readonly Kind[]; readonly omit: readonly (Kind | Omitted)[] } {
   const wordsOf = (option: string): string[] =>
     args.all(option).flatMap((text) => text.split(',').map((word) => word.trim()))
-  const read = (option: string, other: string): Kind[] => {
+  const read = <T extends string>(option: string, other: string, kinds: readonly T[]): T[] => {
     const words = wordsOf(option)
     const unknown = words.find((word) => word !== 'all' && !kinds.some((kind) => kind === word))
     if (unknown !== undefined)
@@ -111,5 +112,5 @@ export function readKinds<Kind extends string>(
       )
     return kinds.filter((kind) => words.includes(kind) || (words.includes('all') && !wordsOf(other).includes(kind)))
   }
-  return { extras: read('include', 'omit'), omit: read('omit', 'include') }
+  return { extras: read('include', 'omit', included), omit: read('omit', 'include', [...included, ...onlyOmitted]) }
 }

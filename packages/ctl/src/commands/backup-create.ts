@@ -9,6 +9,11 @@ import { CtlError, exitCodes } from '../io.ts'
 import { counted } from '../layout.ts'
 
 const doing = 'backing up'
+const remedies = {
+  names: 'back up from a server, as an admin, into an encrypted target',
+  services: 'back up as an admin while their nodes run, into an encrypted target or with --include services',
+  reasons: 'back up as an admin'
+}
 
 export const command: Command = {
   examples: ['backup create /mnt/backup'],
@@ -17,13 +22,14 @@ export const command: Command = {
       type: 'string',
       describe: 'Save some of services,tokens even in an unencrypted target. An encrypted target gets everything'
     },
-    omit: { type: 'string', describe: 'Leave out some of names,services,tokens, or all' },
+    omit: { type: 'string', describe: 'Do without some of names,services,tokens,reasons (for denials), or all' },
     unencrypted: { type: 'boolean', describe: 'Allow a new target in a bucket without a key' },
     ...targetFlags
   },
   operands: targetOperand,
   run: async (args, context) => {
-    const kinds = readKinds(args, extraKinds)
+    const { extras, omit } = readKinds(args, extraKinds, ['reasons'])
+    const kinds = { extras, omit: omit.filter((kind) => kind !== 'reasons'), allowsNoReasons: omit.includes('reasons') }
     const result = await withTarget(args, context, { doing, create: true }, async ({ target, status, onWait }) => {
       const onProgress = (progress: CreateProgress): void => status.show(() => describe(progress))
       const ports = { source: clusterSource(context.client), target }
@@ -47,7 +53,7 @@ export const command: Command = {
       ...(backup.isComplete ? [] : [`it lacks content of ${counted(backup.missingCount, 'pin')}`]),
       ...omitted.map(
         (omission) =>
-          `it leaves out ${layoutOmission(omission)}. To save them, ${omission.kind === 'names' ? 'back up from a server, as an admin, into an encrypted target' : 'back up again when the node is back'}. To do without them, add --omit ${omission.kind}`
+          `it leaves out ${layoutOmission(omission)}. To save them, ${remedies[omission.kind]}. To do without them, add --omit ${omission.kind}`
       )
     ]
     if (problems.length > 0)

@@ -7,7 +7,7 @@ import {
   type BackupFailureKind,
   type BackupSchedule,
   backupScheduleIn,
-  backupsLackKeys,
+  backupsLackData,
   describeBackups
 } from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
@@ -61,7 +61,7 @@ function judgeContent(facts: Facts, schedule: BackupSchedule, message: string): 
   if (leftOut.length > 0) {
     const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": false`)
     const names = listNames(leftOut.map(({ peer }) => nameOf(facts, peer)))
-    return (backupsLackKeys(schedule) ? problem : warning)(
+    return (backupsLackData(schedule) ? problem : warning)(
       'backups',
       message,
       `encrypted backups contain everything. In the "backup" section of the configuration of ${names}, set password_file and a new, empty target. To accept the omission instead, set ${keys.join(', ')}. Then restart each server that you changed`

@@ -111,6 +111,12 @@ export const backupRoutes = {
     meaning:
       'Publishes those of the listed pins that an earlier restore has made private, and that are unchanged since.'
   }),
+  backupServiceCount: route('GET', '/backup/services/count', {
+    isInternal: true,
+    role: 'read',
+    answer: objectOf(extraCodec),
+    meaning: 'Counts the registered services and checks, so that a backup without the role `admin` knows what it lacks.'
+  }),
   backupExtra: route('GET', '/backup/extras/:kind', {
     isInternal: true,
     role: 'admin',

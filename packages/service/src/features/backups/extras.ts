@@ -31,7 +31,9 @@ const savedNodes = z.object({
       id: z.string(),
       name: z.string(),
       /** Set if the node did not report its services during the backup. It contains the reason. */
-      error: z.string().optional()
+      error: z.string().optional(),
+      /** With `error`, the number of services that the catalog has of the node. */
+      unsaved: z.number().optional()
     })
   )
 })
@@ -108,7 +110,10 @@ export class Extras {
   async restoreServices(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
     const { rpc, services } = this.#peer
     const notes: string[] = []
-    for (const { id, name, error, ...saved } of readExtra('services', () => savedNodes.parse(value).nodes)) {
+    for (const { id, name, error, unsaved: _unsaved, ...saved } of readExtra(
+      'services',
+      () => savedNodes.parse(value).nodes
+    )) {
       const named = this.#nodes().filter(({ peername }) => peername === name)
       const node = this.#nodes().find((member) => member.id === id) ?? (named.length === 1 ? named[0] : undefined)
       const label = `node ${JSON.stringify(name)}`
@@ -140,6 +145,12 @@ export class Extras {
     return this.#peer.members.list().filter(({ storing }) => storing === undefined)
   }
 }
+
+/** Counts the services and checks in the result of `Extras.services`, including those of nodes that did not answer. */
+export const countServices = (json: unknown): number =>
+  savedNodes
+    .parse(json)
+    .nodes.reduce((sum, { services, checks, unsaved = 0 }) => sum + services.length + checks.length + unsaved, 0)
 
 /** Converts a saved token to a record. Encoding and decoding the record validates it. */
 const tokenOf = (json: { readonly sha256: string }): StoredToken =>

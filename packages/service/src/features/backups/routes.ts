@@ -38,6 +38,7 @@ import { isOwnersContent } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import { readFrames } from '../../api/rest/frames.ts'
 import type { RestApiComponents } from '../../api/rest/rest-api.ts'
+import { countServices } from './extras.ts'
 import { restoreNames, saveNames } from './saved-names.ts'
 import { readLine } from './saved-pins.ts'
 
@@ -145,6 +146,9 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
   server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
     peer.backup.restoreSeries(JSON.stringify(body ?? null), query.isPartial, { signal })
   )
+  server.object(routes.backupServiceCount, async ({ signal }) => ({
+    count: countServices(await peer.backup.extra('services', signal))
+  }))
   server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
   server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>
     peer.backup.restoreExtra(params.kind, body, signal)

@@ -226,7 +226,7 @@ async function prune(target: Target): Promise<void> {
 async function backUp(target: Target): Promise<RunOutcome['failure']> {
   const source = clusterSource(createClient(request.api))
   const { includes } = contentsOf(section)
-  const { backup, missing, newBytes, damaged, warnings } = await createBackup(
+  const { backup, missing, omitted, newBytes, damaged, warnings } = await createBackup(
     { source, target },
     {
       extras: includes,
@@ -252,8 +252,9 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     const lacking = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
     return { kind: 'content', message: `the cluster lacks content of ${lacking}, such as ${missing[0]?.cid}` }
   }
-  // Pruning is skipped, because the retention rules could keep a damaged backup and remove an intact one.
-  const message = blocker ?? unrecorded
+  // Pruning is skipped, because the retention rules could keep a damaged or lacking backup and remove an intact one.
+  const lack = omitted.map(({ kind, reason }) => `the new backup lacks ${kind}, because ${reason}`).at(0)
+  const message = blocker ?? unrecorded ?? lack
   if (message !== undefined) return { kind: 'prune', message }
   await prune(target)
   return undefined
