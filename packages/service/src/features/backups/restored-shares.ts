@@ -1,4 +1,4 @@
-/** Keeps a restore or an import from turning on the link of a share, because a file cannot know whether it has ended since. */
+/** Keeps a restore or an import from turning on the link of a share, which may have ended since it was saved. */
 
 import { hasShareMarks, type Pin, type PinClaim, readShareId, withoutShareMarks } from '@quorate/client/api'
 import type { Pins } from '@quorate/ports'
