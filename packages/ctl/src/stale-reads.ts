@@ -8,6 +8,7 @@ import { CtlError, exitCodes } from './io.ts'
 
 const LISTINGS: ReadonlySet<string> = new Set([
   'deny ls',
+  'files shares',
   'name ls',
   'name versions',
   'owner ls',

@@ -205,4 +205,12 @@ describe('a result that no majority confirms', () => {
     assert.match(`${code} ${err}`, /^4 .*no majority.*--stale/)
     assertRun(await run(peer, ['pin', 'ls', '--stale', cid]), { out })
   })
+
+  it('fails the list of shares, which may lack a link that works', async () => {
+    await using peer = await FakePeer.start({
+      'GET /pins/search': (_, response) => void response.setHeader('X-Quorate-Stale', 'true').end('{"pins":[]}')
+    })
+    const { code, err } = await run(peer, ['files', 'shares'])
+    assert.match(`${code} ${err}`, /^4 .*no majority.*--stale/)
+  })
 })
