@@ -70,7 +70,7 @@ export const BASICS: Feature = { operations: ['add', 'add', 'rm', 'gc'], options
 /** A round of a feature with `hasTrees` has some of these. */
 export const TREES: Feature = {
   operations: ['tree-write', 'tree-cp', 'tree-mv', 'tree-rm', 'sync'],
-  options: ['offset', 'keep']
+  options: ['offset', 'keep', 'refused']
 }
 
 const TREE_FEATURES: Readonly<Record<string, Feature>> = {

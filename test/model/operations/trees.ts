@@ -33,6 +33,7 @@ import { setLimits } from './owners.ts'
 import { pinOperations } from './pins.ts'
 
 const PATH = ['/p', '/p', '/q', '/d/r']
+const SYNC = { checksum: FLAG, refused: FLAG }
 const SNAPSHOT = { copies: COPIES.copies, ...PRIVACY }
 /** More than the folders and the file roots that one change can add. */
 const FOLDER_BYTES = 5000
@@ -365,14 +366,18 @@ export const treeOperations: Operations = {
     }
   }),
 
-  /** Syncs a folder that has the files of an item, and a hidden file that differs each time. */
-  sync: ofTree({ args: { item: ITEM, path: PATH }, options: { checksum: FLAG } }, async (world, tree, args) => {
+  /**
+   * Syncs a folder that has the files of an item, and a hidden file that differs each time. With `refused`, the result
+   * of an earlier sync is the destination, and the folder lacks the hidden file, whose deletion is not allowed.
+   */
+  sync: ofTree({ args: { item: ITEM, path: PATH }, options: SYNC }, async (world, tree, args) => {
     const { item, checksum, at } = args
     const path = pathWhere(args, (it) => !tree.contents.get(it)?.has(''))
     if (path === undefined) return undefined
     const { item: source } = await world.entry(item)
     const content = new Map([...contentOf(source)].map(([rest, bytes]) => [rest || '/file', bytes]))
-    content.set('/.hidden', fresh(world))
+    const isRefused = args.refused !== undefined && tree.contents.get(path)?.has('/.hidden') === true
+    if (!isRefused) content.set('/.hidden', fresh(world))
     const folder = join(world.folder, 'source')
     async function send(): Promise<void> {
       await removeFolder(folder)
@@ -383,16 +388,17 @@ export const treeOperations: Operations = {
       const { daemon } = world.cluster.peer(at, world.cluster.running)
       const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
       // The model replaces whatever the path has.
-      const consent = ['--overwrite-conflicts', '--max-delete', '1000000']
+      const consent = ['--overwrite-conflicts', '--max-delete', isRefused ? '0' : '1000000']
       const words = [...owner, 'sync', ...consent, ...(checksum ? ['--checksum'] : []), folder, path!]
       const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
       const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
       const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
       const said = stdout + stderr
+      if (isRefused && said.includes('--max-delete allows 0')) return demandNow(code !== 0, 'tree-differs', said)
       if (code !== 0 && said.includes('Code: 507')) throw new ApiError('disk-full', said)
       if (code !== 0) throw said.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${said}`)
     }
-    return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
+    return { bytes: sizeOf(content), send, apply: isRefused ? undefined : () => tree.put(path, content) }
   }),
 
   snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: SNAPSHOT }),

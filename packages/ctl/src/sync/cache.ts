@@ -78,7 +78,7 @@ export class CacheFile<T> {
       if (warned.has(this.#context)) return
       warned.add(this.#context)
       await this.#context.warn(
-        `cannot write the cache, so the next sync takes longer, and cannot notice a missing mount: ${errorMessage(error)}`
+        `cannot write the cache, so the next sync takes longer, and asks about every folder that has become empty: ${errorMessage(error)}`
       )
     }
   }

@@ -44,22 +44,33 @@ export function checkMounts(
   }
 }
 
+/** Returns the paths of the selected subfolders that are empty, and below which the changes delete a file. */
+export function emptiedFolders(
+  local: LocalFolder,
+  files: readonly FileChange[],
+  selects: (folder: Folder) => boolean
+): string[] {
+  const shrinking = new Set<string>()
+  for (const { path, entry } of files)
+    if (entry === undefined) for (const { index } of path.matchAll(/\//g)) shrinking.add(path.slice(0, index + 1))
+  return local.scan.folders
+    .filter((one) => one !== local.root && selects(one) && isBlank(local, one))
+    .map((one) => local.pathOf(one, ''))
+    .filter((folder) => shrinking.has(folder))
+}
+
 /**
  * Refuses to delete the files of a subfolder that is empty, and that is a mount or should be one according to
  * `/etc/fstab`. Unlike `checkMounts`, this needs no cache.
  */
 export function checkEmptyMounts(local: LocalFolder, files: readonly FileChange[]): void {
-  const deleted = files.filter(({ entry }) => entry === undefined)
-  if (deleted.length === 0) return
+  if (files.every(({ entry }) => entry !== undefined)) return
   const table = orUndefined(() => readFileSync('/etc/fstab', 'utf8')) ?? ''
   const points = new Set(
     table.matchAll(/^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm).map(([, path]) => join(unescapeMountPath(path!), '/'))
   )
   const mounts = new Set(local.scan.mounts)
-  const emptied = local.scan.folders
-    .filter((one) => one !== local.root && (mounts.has(one) || points.has(one.path)) && isBlank(local, one))
-    .map((one) => local.pathOf(one, ''))
-    .filter((folder) => deleted.some(({ path }) => path.startsWith(folder)))
+  const emptied = emptiedFolders(local, files, (one) => mounts.has(one) || points.has(one.path))
   if (emptied.length > 0)
     throw refusal(
       `a mount point in the source is empty, but the destination has files there: ${listPaths(emptied)}`,

@@ -8,7 +8,9 @@ import { CtlError, isYes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import { listPaths } from '../skipped-files.ts'
 import type { Counts } from './compare.ts'
+import { emptiedFolders } from './guards.ts'
 import type { LastRuns } from './last-runs.ts'
+import type { LocalFolder } from './local-folder.ts'
 import type { FileChange } from './match-files.ts'
 import type { SyncContext } from './requests.ts'
 
@@ -77,6 +79,21 @@ export function findMassDeletion(
       : `the sync would delete ${counted(deleted, 'file')}, and --max-delete allows ${maxDelete}`
   const advice = `To delete ${counted(deleted, 'file')}, run with --max-delete ${deleted}`
   return { description, advice, answer: maxDelete === undefined ? 'ask' : 'refuse' }
+}
+
+/**
+ * Call it if the mounts of the last run are unknown. Any subfolder that has become empty may then be a disk that is not
+ * mounted.
+ */
+export function findEmptiedFolders(local: LocalFolder, files: readonly FileChange[]): Risk | undefined {
+  const deleted = files.filter(({ twin }) => twin === undefined)
+  const emptied = emptiedFolders(local, deleted, () => true)
+  if (emptied.length === 0) return undefined
+  return {
+    description: `there is no record of the source's mounts, and the destination has files in these folders, which are empty as if a disk were not mounted: ${listPaths(emptied)}`,
+    advice: 'To delete these files, run once with --allow-empty',
+    answer: 'ask'
+  }
 }
 
 /** Returns the error with which the run must end, unless it may take all the risks. A dry run asks nothing. */

@@ -23,7 +23,7 @@ import { checkBlocked, checkEmptyMounts, checkMounts, isBlank, refusal } from '.
 import { LastRuns } from './last-runs.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
-import { type Consent, findConflicts, findMassDeletion, refusalOf } from './risks.ts'
+import { type Consent, findConflicts, findEmptiedFolders, findMassDeletion, refusalOf } from './risks.ts'
 import { type Listing, type Scan, type ScanOptions, scan } from './scan.ts'
 
 /** How often a sync starts over because somebody else has changed the destination. */
@@ -115,7 +115,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
   const runs = new LastRuns(context, { path, address: request.address ?? '', job, startedAtMs }, base)
   // Releases up to 0.24 keep the mounts in a file for each source.
   const earlierMounts =
-    runs.mountsOf(realSource()) ?? new CacheFile<{ mounts: string[] }>(context, ['run', ...key]).read()?.mounts ?? []
+    runs.mountsOf(realSource()) ?? new CacheFile<{ mounts: string[] }>(context, ['run', ...key]).read()?.mounts
   const without = openCacheFolder(context.io)
 
   /** Returns the ID of the last run if it is another one. @throws if that run has a newer source */
@@ -165,7 +165,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       partBytes,
       beforeSwitch
     })
-    const { gone, mounts } = checkMounts(local, earlierMounts, excludes)
+    const { gone, mounts } = checkMounts(local, earlierMounts ?? [], excludes)
     let counts: Counts = { added: local.scan.files, changed: 0, deleted: 0, moved: 0, touched: 0 }
     let conflicts: readonly string[] = []
     let problems: readonly string[] = []
@@ -189,10 +189,12 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
         const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
         counts = found.counts
         checkBlocked(found.blocked)
-        if (!request.allowEmpty && !request.force) checkEmptyMounts(local, found.files)
+        const mayEmpty = request.allowEmpty || request.force
+        if (!mayEmpty) checkEmptyMounts(local, found.files)
+        const emptied = mayEmpty || earlierMounts !== undefined ? undefined : findEmptiedFolders(local, found.files)
         const judged = findConflicts({ ...request, source }, base, runs, found.files)
         conflicts = judged.conflicts
-        const risks = [judged.risk, findMassDeletion(request, counts, local.scan.files)].filter(
+        const risks = [emptied, judged.risk, findMassDeletion(request, counts, local.scan.files)].filter(
           (one) => one !== undefined
         )
         const refused = await refusalOf(context, risks, dryRun)
