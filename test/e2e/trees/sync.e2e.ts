@@ -8,7 +8,8 @@ import { mkdir, mkdtemp, readdir, rename, rm, symlink, writeFile } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
-import { syncReportCodec } from '@quorate/client'
+import { syncReportCodec, textFrame } from '@quorate/client'
+import { CID } from 'multiformats/cid'
 import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, run, secret, until } from '../support/daemon.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-sync-'))
@@ -68,6 +69,26 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   const refused = await run(commandAt(0), ['sync', source, '/a/mirror/sub/.hidden/below'], { env })
   assert.match(refused.stdout + refused.stderr, /\.hidden.* not a (directory|folder)/)
   await peers[0]!.client.files.stat('/other')
+})
+
+it('stores no content inside a CID, from where no erasure could remove it', async () => {
+  const tiny = join(folder, 'tiny')
+  await mkdir(tiny)
+  await writeFile(join(tiny, 'note'), 'secret')
+  for (const words of [
+    ['sync', '--inline', tiny, '/tiny'],
+    ['add', '--inline', '--no-pin', '--to-files', '/tiny', join(tiny, 'note')]
+  ]) {
+    const { code, stdout, stderr } = await run(commandAt(0), words, { env })
+    assert.notEqual(code, 0, words[0])
+    assert.match(stdout + stderr, /inline .* a tree/)
+  }
+  // The identity CID of the text "secret", as another client could send it.
+  const root = CID.parse('bafkqabttmvrxezlu')
+  const frames = [{ cid: root.bytes, bytes: root.multihash.digest }, textFrame(JSON.stringify({ root: `${root}` }))]
+  const target = { path: '/tiny', base: undefined, check: false }
+  await assert.rejects(peers[0]!.client.differences.send(target, frames), /has inlined content/)
+  await assert.rejects(peers[0]!.client.files.stat('/tiny'), { code: 'content-not-found' })
 })
 
 it('knows its own version at every peer and for each owner, and sends nothing of a restored folder', async () => {

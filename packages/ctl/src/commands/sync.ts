@@ -56,7 +56,8 @@ export const command: Command = {
     ...secretFlags,
     'delete-excluded': { type: 'boolean', describe: 'Also delete the excluded files from the destination' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID, without the progress and the summary' },
-    ...shapeFlags
+    ...shapeFlags,
+    inline: { type: 'boolean', describe: 'Refused, because content inside a CID cannot be erased from a tree' }
   },
   operands: { usage: '<folder> <path in the tree>', min: 2, max: 2 },
   run: async (args, context) => {
@@ -65,6 +66,8 @@ export const command: Command = {
     const [quiet, checksum] = [args.flag('quiet'), args.flag('checksum')]
     if (!path.startsWith('/'))
       throw new CtlError(`the destination must be a path in the tree, such as /mirror, not ${JSON.stringify(path)}`)
+    if (shape.inline === true)
+      throw new CtlError('option --inline is not possible in a tree, because content inside a CID cannot be erased')
     const maxDelete = args.has('max-delete') ? args.integer('max-delete') : undefined
     if (maxDelete !== undefined && !/^\d+$/.test(args.text('max-delete')))
       throw new CtlError(

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto'
 import { ApiError, BadRequestError, type CidString, routes, syncLimits } from '@quorate/client/api'
 import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
-import { cidText, parseCid } from '@quorate/ipfs/dag'
+import { cidText, inlineBytes, parseCid } from '@quorate/ipfs/dag'
 import { editInThread } from '@quorate/ipfs/edit'
 import type { ClusterPeer, FilesApi } from '@quorate/ports'
 import { LOST_TREE_ADVICE } from '@quorate/rules'
@@ -140,6 +140,10 @@ export function syncRoutes(
     const difference = differenceOf(frames, call, (parts) => checkParts(upload, parts))
     await upload.put(difference.read())
     const { root: cid, parts } = difference
+    if (inlineBytes(parseCid(cid)) !== undefined)
+      throw new BadRequestError(
+        `the CID for ${path} has inlined content, which could not be erased. Sync without inline`
+      )
     // A run that changes nothing does not take the destination from the job that has stored it.
     const isRecorded = cid === link?.cid && (await files.lastSync(path, cid, { signal }))?.isUnchanged
     // The condition keeps the proof true: the blocks that were not sent are still in the tree.

@@ -268,7 +268,9 @@ export class TreeFiles implements FilesApi {
     call: AddCall = {}
   ): AsyncGenerator<AddOutput> {
     const { onlyHash, shard, nocopy, format, noPin } = options
-    const unfit = { 'only-hash': onlyHash === true, shard, nocopy, 'format=car': format === 'car' }
+    // Inlined content is part of a CID, which can reach the log, and which no erasure removes.
+    const inline = options.inline === true
+    const unfit = { 'only-hash': onlyHash === true, shard, nocopy, inline, 'format=car': format === 'car' }
     const [name] = Object.entries(unfit).find(([, isSet]) => isSet) ?? []
     if (name !== undefined) throw new BadRequestError(`an upload with ${name} cannot be added to a tree`)
     const { api } = this.#parts
