@@ -189,13 +189,16 @@ export class Entry {
     this.#changed()
   }
 
-  /** Makes the claim of an upload, which never weakens the claim that the holder has. The upload decides the privacy. */
+  /** Makes the claim of an upload, which never weakens the claim that the holder has. */
   claimByUpload(holder: Holder, claim: Claim): void {
     const own = this.claims.get(holder)
     const isLive = own !== undefined && (own.isProtected || own.expiresAtMs > Date.now())
     // A claim that has just expired may still have counted.
     if (own !== undefined && !isLive && own.copies > claim.copies) this.mayStay = true
-    this.claim(holder, isLive ? { ...merge([own, claim]), privacy: claim.privacy } : claim)
+    const isUnsure = own === undefined ? this.mayStay : !isLive && own.privacy !== 'public'
+    const kept = isUnsure ? undefined : (own ?? claim).privacy
+    const privacy = holder === 'operator' && claim.privacy === 'public' ? kept : claim.privacy
+    this.claim(holder, { ...(isLive ? merge([own, claim]) : claim), privacy })
   }
 
   /** Ends claims. What they kept goes to the trash. */

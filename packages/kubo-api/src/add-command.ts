@@ -14,7 +14,7 @@ import type { KuboForwarder } from './forward.ts'
  */
 const HELD_LINES = 1_000
 
-export const addCommands = ({ peer }: CommandParts, kubo?: KuboForwarder): Commands => ({
+export const addCommands = ({ peer, pins }: CommandParts, kubo?: KuboForwarder): Commands => ({
   add: command({
     ...FOR_PINNERS,
     args: ['?...'],
@@ -25,7 +25,7 @@ export const addCommands = ({ peer }: CommandParts, kubo?: KuboForwarder): Comma
       const { options, query, request, signal, cidText } = call
       const outputs = withRootWarning((warn) => {
         const upload = { files: readUpload(request, signal), options: addOptionsOf(options, query), warn }
-        if (query.has('to-files')) return addToFiles(peer, kubo, call, upload)
+        if (query.has('to-files')) return addToFiles({ peer, pins }, kubo, call, upload)
         return peer.content.add(upload.files, upload.options, { signal, warn })
       })
       const held: object[] = []

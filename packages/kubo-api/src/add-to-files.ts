@@ -6,8 +6,8 @@
 import { escapeName } from '@quorate/base/byte-names'
 import { type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
-import type { ClusterPeer, FilesApi } from '@quorate/ports'
-import type { RawCall } from './commands.ts'
+import type { FilesApi } from '@quorate/ports'
+import type { CommandParts, RawCall } from './commands.ts'
 import { placing, reworded } from './files-commands.ts'
 import type { KuboForwarder } from './forward.ts'
 import { requireSuccess } from './kubo-commands.ts'
@@ -37,7 +37,7 @@ function placesOf(destination: string, top: readonly TopEntry[]) {
  * @param kubo - undefined if the entries go into a tree of the cluster
  */
 export async function* addToFiles(
-  peer: ClusterPeer,
+  { peer, pins }: { readonly peer: CommandParts['peer']; readonly pins: CommandParts['pins'] },
   kubo: KuboForwarder | undefined,
   { request, signal }: RawCall,
   upload: {
@@ -65,8 +65,11 @@ export async function* addToFiles(
       throw reworded(error, placing('to-files', quoted(destination)))
     }
     const merge = options.name === '' ? 'keep-name' : 'rename'
-    for (const { cid } of pinsLater ? top : [])
-      await peer.pins.pin(cid, { ...options, mode: 'recursive', pinUpdate: undefined }, { signal, upload: merge })
+    for (const { cid } of pinsLater ? top : []) {
+      const isPrivate = options.private ?? ((await pins?.mayReveal(cid, { signal })) ? undefined : true)
+      const pin = { ...options, mode: 'recursive', pinUpdate: undefined, private: isPrivate } as const
+      await peer.pins.pin(cid, pin, { signal, upload: merge })
+    }
     return
   }
   for await (const output of peer.content.add(files, options, { signal, warn })) {

@@ -88,8 +88,7 @@ export async function storeBlock(
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal, isPublic })
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic })
   try {
-    if (isPinned)
-      await peer.pins.pin(cid.toString(), { ...defaultPinOptions, private: false }, { signal, upload: 'keep-name' })
+    if (isPinned) await peer.pins.pin(cid.toString(), defaultPinOptions, { signal, upload: 'keep-name' })
     else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
     // A block with links cannot wait, because the caller may send the blocks below it later.
     if (isWhole) await awaitCopies(parts, cid.toString(), { signal })

@@ -253,6 +253,8 @@ export interface Pins extends PinsetReader {
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
   /** Whether strangers may be asked for a block, because it is certain that it is no private content of the cluster. */
   mayReveal(cid: CidString, call?: AbortOptions): Promise<boolean>
+  /** Whether the cluster has ever had private content. Only a server can tell. */
+  hasPrivateContent?(): boolean
   /**
    * Removes the claim of `call.claimant` on a CID, or all claims if no claimant is given.
    *

@@ -226,6 +226,28 @@ describe('a stranger', { skip: skipWithoutStranger }, () => {
     await untilNotServed([cid])
   })
 
+  it('hears of no private pin whose bytes are uploaded again, unless the upload has --public', async () => {
+    const cids: string[] = []
+    for (const [name, owner, length] of [
+      ['small', '', 100],
+      ['large', '', 3_000_000],
+      ['owned', '--owner ann', 100]
+    ] as const) {
+      const text = await write(one, name, length)
+      await writeFile(two.file(name), text)
+      const cid = await ctl(one, `${owner} add -Q --private ${name}`)
+      cids.push(cid)
+      await cluster.keepSecret(one, `the private upload ${name}`, cid)
+      for (const peer of [one, two])
+        assert.match(await peer.run(`quorate-ctl ${owner} add -Q ${name} 2>&1`), /stays private/)
+    }
+    await call(one, 'POST', `${PROXY}/add`, ['--form', `file=@${one.file('small')}`])
+    await cluster.assertWithheld([one, two])
+    cluster.allow([cids[0]!])
+    await ctl(one, 'add -Q --public small')
+    assert.equal((await stranger.get(one, [`/ipfs/${cids[0]}`]))[0]!.status, 200)
+  })
+
   it('gets nothing through a patched copy of a private folder', async () => {
     const { root } = await newFolder('/patched')
     const { Hash } = JSON.parse(await call(one, 'POST', `${PROXY}/object/patch/rm-link?arg=${root}&arg=a`))

@@ -110,7 +110,10 @@ async function ask(
   if (must || isInvalid) throw new Violation('over-limit', `${owner} has got ${entry.item.name}`, true)
   // An upload never weakens the owner's pin.
   const own = use === 'add' ? entry.holding(owner).pin : undefined
-  entry.claimFor(owner, use === 'upload' ? use : 'pin', { ...merge([own ?? claim, claim]), privacy })
+  entry.claimFor(owner, use === 'upload' ? use : 'pin', {
+    ...merge([own ?? claim, claim]),
+    privacy: own ? own.privacy : privacy
+  })
   return true
 }
 

@@ -6,6 +6,7 @@ import {
   type AddOptions,
   type CidString,
   InvalidPinError,
+  isPrivate,
   type PeerIdString,
   type Pin,
   parseContentPath,
@@ -87,6 +88,8 @@ type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
 interface PinningOfUpload {
   /** The peers that the request itself prefers. The plan's options name the holders of an unsharded pin instead. */
   readonly preferred: readonly PeerIdString[]
+  /** The option `private` as the request has it. */
+  readonly statedPrivate: boolean | undefined
   readonly plan: CopyPlan
   readonly car: CarBlocks | undefined
   readonly mayLag: boolean
@@ -142,7 +145,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     this.#parts.refuseIfReadOnly()
     // The option `local` makes this peer the preferred holder.
     const userAllocations = asked.local ? [this.#init.id, ...asked.userAllocations] : asked.userAllocations
-    // An upload publishes its content, even if the cluster has held it only privately.
+    // An upload publishes its content, even if a tree has it too. Only the uploader's own private pin stays private.
     const isPublic = asked.private !== true
     const options = { ...asked, userAllocations, private: !isPublic }
     if (!isPublic && options.shard) throw new InvalidPinError('private=true: a sharded upload cannot be private')
@@ -155,7 +158,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const mayLag = (pinRoot ?? handler ?? difference) === undefined && this.#mayLag(options)
     await Promise.all([this.#askIpfs(call), options.noPin || mayLag ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
-      yield* this.#parts.sharded.add(files, options, { ...call, denyList, warn }, names)
+      yield* this.#parts.sharded.add(files, { ...options, private: asked.private }, { ...call, denyList, warn }, names)
       return
     }
     const plan = options.noPin
@@ -174,15 +177,18 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const built = difference ?? encoded
     const mayLease = plan && isPublic && connector.embedded && options.format !== 'car' && built === undefined
     const allocations = plan?.holders ?? [this.#init.id]
+    const isUndecided = asked.private === undefined && plan !== undefined && this.#mayBePrivate(plan)
     const added = addFiles({
       entries: files,
       options,
       encoded: built && { blocks: built.read(allocations), root: () => built.root },
       connector,
       copyTo: plan?.copyTo,
-      isPublic,
+      isPublic: isPublic && !isUndecided,
       copySmall: mayLease
         ? async (root, blocks) => {
+            const pin = isUndecided ? await this.#parts.pins.get(root) : undefined
+            if (pin !== undefined && isPrivate(pin)) return false
             leased = await copies.lease(root, blocks, plan, call)
             return leased !== undefined
           }
@@ -204,6 +210,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       try {
         const pinning = {
           preferred: options.userAllocations,
+          statedPrivate: asked.private,
           car,
           mayLag,
           pinRoot,
@@ -234,6 +241,15 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     return isPlain && pins.pinIfNew !== undefined && performance.now() < this.#leaderTrustedUntilMs
   }
 
+  /**
+   * Whether the root may turn out to have a private pin. The upload then stores its blocks privately, and leaves it to
+   * the pin to publish them. That is impossible if it involves a member that gets no private content.
+   */
+  #mayBePrivate({ hasBarred }: CopyPlan): boolean {
+    const { pins, connector } = this.#parts
+    return !hasBarred && connector.embedded !== undefined && pins.hasPrivateContent?.() !== false
+  }
+
   /** Prefers the holders of a previous version, because any other peer would have to fetch the unchanged content. */
   async #beside(base: CidString | undefined, options: AddOptions): Promise<AddOptions> {
     const holders = base && options.userAllocations.length === 0 && (await this.#parts.pins.get(base))?.allocations
@@ -253,7 +269,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { copies, sharded } = this.#parts
     const mend = (cid: CidString) => sharded.mend(cid, call)
     const roots = rootsOf({ root, others })
-    const options = { ...plan.pinOptions, ...(defaultName !== undefined && { defaultName }) }
+    const options = {
+      ...plan.pinOptions,
+      private: pinning.statedPrivate,
+      ...(defaultName !== undefined && { defaultName })
+    }
     if (mayLag) {
       const pin = others.length === 0 ? await this.#pinIfNew(root, options, call) : undefined
       if (pin !== undefined) return await copies.wait(pin, call)
@@ -384,11 +404,13 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     })
     let shortfall = pinned && (await copies.wait(pinned, waiting))
     for (const pin of refused) {
-      shortfall = worse(
-        shortfall,
-        await sharded.addStored(pin, { ...options, userAllocations: preferred }, { ...call, warn })
+      const isKeptPrivate = options.private ?? isPrivate(pin)
+      const stored = { ...options, userAllocations: preferred, private: isKeptPrivate }
+      shortfall = worse(shortfall, await sharded.addStored(pin, stored, { ...call, warn }))
+      warn?.(
+        `${pin.cid} was stored in shards already, and stays sharded${isKeptPrivate ? ' and private' : ''}`,
+        pin.cid
       )
-      warn?.(`${pin.cid} was stored in shards already, and stays sharded`, pin.cid)
     }
     for (const batch of slicesOf(others, CONCURRENT_WAITS)) {
       const some = batch.map(async (cid) => {

@@ -23,7 +23,7 @@ import { awaitedStatus, type StatusAsker } from '../../pins/copies/ask.ts'
 import { type AwaitCopiesInit, awaitCopies, awaitCopy } from '../../pins/copies/await-copies.ts'
 import type { CheckQuery, CopyCalls } from '../../pins/copies/checked-copy.ts'
 import { repairCopy } from '../../pins/copies/repair-copies.ts'
-import { countedHolders, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
+import { barredIn, countedHolders, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { PARTS_UNTIL } from '../../state/pins/marks.ts'
 import { type LeaseComponents, type LeasedCopies, leaseCopies } from './leases.ts'
@@ -44,6 +44,8 @@ export interface CopyPlan {
   /** How many of their copies the response waits for. */
   readonly minimum: number
   readonly copyTo: BlockCopies
+  /** Whether this peer or one of the holders gets no private content. */
+  readonly hasBarred: boolean
 }
 
 export interface CopiesComponents extends Omit<LeaseComponents, 'id'> {
@@ -98,8 +100,10 @@ export class Copies {
     }
     const holders = holdersOf(pin, members)
     const others = holders.filter((peer) => peer !== this.#self)
+    const barred = barredIn(members)
     return {
       holders,
+      hasBarred: [this.#self, ...holders].some((peer) => barred.has(peer)),
       minimum: leastCopies(pin, members),
       pinOptions: isEverywhere(pin) ? pinOptions : { ...pinOptions, userAllocations: pin.allocations },
       copyTo: {

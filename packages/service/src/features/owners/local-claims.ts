@@ -173,7 +173,7 @@ export class LocalOwnerClaims implements OwnerClaims {
       // Only the owner's own versions and follows are named as a reason why the content stays public.
       const all = content && listedPin(adding(content, { claimant: ownerClaimant(name), pin: claim.pin }, 0))
       const { options, upload } = requests[at]!
-      const privacy = privacyWarning(options, own, claim.pin, all)
+      const privacy = privacyWarning(options, upload !== undefined, own, claim.pin, all)
       const warnings = [
         upload && content && overruled(options, strengthened(own, claim.pin, upload)),
         privacy,
@@ -199,7 +199,7 @@ export class LocalOwnerClaims implements OwnerClaims {
       isUnpinned === true ? undefined : content && (content.request?.pin ?? ownClaim(content, ownerClaimant(owner)))
     const earlier = options.pinUpdate ?? replaces
     const source = earlier === undefined ? undefined : (await state.owners.pin(owner, earlier))?.pin
-    return await privacy.decide(request, { own, source }, call)
+    return await privacy.decide(request, { own, source, isUpload: request.upload !== undefined }, call)
   }
 
   /**

@@ -61,7 +61,7 @@ import { NoRoomError } from '../allocation/allocate.ts'
 import type { AllocationRequest } from '../allocation/candidates.ts'
 import { requirePrivateHolder } from '../holders.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
-import { type PinPrivacy, privacyWarning } from './pin-privacy.ts'
+import { type EarlierClaims, type PinPrivacy, privacyWarning } from './pin-privacy.ts'
 import {
   hasSameFactors,
   isEverywhere,
@@ -104,7 +104,7 @@ export interface LocalPinsComponents {
   readonly members?: Members
   readonly fences?: Fences
   /** @default a pin is private only if its request says so */
-  readonly privacy?: Pick<PinPrivacy, 'decide' | 'admit' | 'mayReveal'>
+  readonly privacy?: Pick<PinPrivacy, 'decide' | 'admit' | 'mayReveal' | 'hasPrivateContent'>
   /** @default no server has a staged import */
   readonly mayImport?: MayImport
 }
@@ -196,9 +196,11 @@ export class LocalPins implements Pins {
     const existing = await state.claims(cid)
     const request = { cid, options, ...(pinUpdate === undefined && labelled(existing) && { stated }) }
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
+    const isUpload = upload !== undefined
     const old = replaces === cid ? undefined : replaces
     const earlier = source ?? (old === undefined ? undefined : await state.listed(old))
-    const prepared = this.#prepare(await this.#withPrivacy(request, existing, earlier, call), existing, source, upload)
+    const decided = await this.#withPrivacy(request, existing, { source: earlier, isUpload }, call)
+    const prepared = this.#prepare(decided, existing, source, upload)
     // Pinning again replaces holders that are down and retries failed copies, even if no option changes.
     const pin =
       request.stated === undefined
@@ -213,9 +215,10 @@ export class LocalPins implements Pins {
       this.#refuseErased(cid)
     } else await logReplace(consensus, old, pin, call)
     if (existing?.pin.type === 'meta-pin') await this.#parts.shards.finish(cid, [], ownCall(call))
-    const mayDiffer = upload !== undefined || existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
+    const mayDiffer = isUpload || existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
     const merged = (mayDiffer ? await state.listed(cid) : undefined) ?? write.merged
-    const warnings = [write.overruled(options), privacyWarning(options, own, pin, merged), staying].filter(Boolean)
+    const privacy = privacyWarning(options, isUpload, own, pin, merged)
+    const warnings = [write.overruled(options), privacy, staying].filter(Boolean)
     if (warnings.length > 0) warn?.(warnings.join('. '), cid)
     return merged
   }
@@ -235,15 +238,19 @@ export class LocalPins implements Pins {
   async #withPrivacy(
     request: PinsetRequest,
     all: ClaimedPin | undefined,
-    source: Pin | undefined,
+    earlier: Omit<EarlierClaims, 'own'>,
     call: AbortOptions
   ): Promise<PinsetRequest> {
     const own = claimOf(all, OPERATORS)
-    return (await this.#parts.privacy?.decide(keepingShards(request, all), { own, source }, call)) ?? request
+    return (await this.#parts.privacy?.decide(keepingShards(request, all), { own, ...earlier }, call)) ?? request
   }
 
   async mayReveal(cid: CidString, call: AbortOptions = {}): Promise<boolean> {
     return (await this.#parts.privacy?.mayReveal(cid, call)) ?? true
+  }
+
+  hasPrivateContent(): boolean {
+    return this.#parts.privacy?.hasPrivateContent ?? false
   }
 
   async pinIfNew(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin | undefined> {
@@ -252,7 +259,7 @@ export class LocalPins implements Pins {
     const before = await state.withEntry(cid)
     if ((before.pin ?? before.entry) !== undefined) return undefined
     const pin = this.#prepare(
-      await this.#withPrivacy({ cid, options }, undefined, undefined, call),
+      await this.#withPrivacy({ cid, options }, undefined, { source: undefined, isUpload: true }, call),
       undefined,
       undefined
     )
@@ -271,6 +278,7 @@ export class LocalPins implements Pins {
     const scope = scopeOf(requests[0], named)
     const { claimant } = scope
     const upload = claimant === OPERATORS ? how : undefined
+    const isUpload = upload !== undefined
     const mergesHere = this.#mergesHere(upload)
     // Catch up with the leader first. Otherwise a pin that another server has just acknowledged would be overwritten
     // instead of merged with the request.
@@ -288,7 +296,7 @@ export class LocalPins implements Pins {
     const sourceOf = ({ options }: PinsetRequest) =>
       (options.pinUpdate && unlessHidden(pins.get(options.pinUpdate))) || undefined
     const decide = (request: PinsetRequest) =>
-      this.#withPrivacy(request, pins.get(request.cid), sourceOf(request), call).catch(asError)
+      this.#withPrivacy(request, pins.get(request.cid), { source: sourceOf(request), isUpload }, call).catch(asError)
     const admit = async (request: PinsetRequest): Promise<PinsetRequest | Error> => {
       const options = await this.#parts.privacy?.admit(request.cid, request.options, call).catch(asError)
       return options instanceof Error ? options : { ...request, options: options ?? request.options }
@@ -318,7 +326,8 @@ export class LocalPins implements Pins {
         if (write.movedFrom !== undefined) moves.push(write)
         records.set(cid, encodePin(write.sent))
         const after = withClaim(existing, { claimant, pin: write.merged })
-        const warning = [write.overruled(asked), privacyWarning(asked, own, pin, after.pin)].filter(Boolean).join('. ')
+        const privacy = privacyWarning(asked, isUpload, own, pin, after.pin)
+        const warning = [write.overruled(asked), privacy].filter(Boolean).join('. ')
         if (claimant === OPERATORS && warning !== '') warnings.set(cid, warning)
         if ((upload ? after.pin : pin).type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
         // A later request for the same CID in this batch must see this pin.

@@ -39,6 +39,8 @@ export interface EarlierClaims {
   readonly own: Pin | undefined
   /** The pin that the request updates or replaces. */
   readonly source: Pin | undefined
+  /** An upload that states no privacy is public, unless `own` is private. */
+  readonly isUpload?: boolean
 }
 
 type Privacy = Pick<PinOptions, 'private' | 'isForeign'>
@@ -95,7 +97,8 @@ export class PinPrivacy {
     return options
   }
 
-  async #privacyOf({ cid, options }: PinRequest, { own, source }: EarlierClaims, call: AbortOptions): Promise<Privacy> {
+  async #privacyOf({ cid, options }: PinRequest, earlier: EarlierClaims, call: AbortOptions): Promise<Privacy> {
+    const { own, source, isUpload = false } = earlier
     const { privacySwitch } = this.#parts
     const isShare = readShareId(cid) !== undefined
     if (isShare && options.private === false)
@@ -104,7 +107,7 @@ export class PinPrivacy {
     if (own !== undefined && (isPrivate(own) || options.private === undefined))
       return { private: own.private ?? (isPrivate(own) ? undefined : false), isForeign: own.isForeign }
     const isAsked = isShare || (options.private ?? (source !== undefined && isPrivate(source)))
-    if (!isAsked && !this.#hasPrivateContent) return { private: false }
+    if (!isAsked && (isUpload || !this.hasPrivateContent)) return { private: false }
     const holding = await this.#holdingOf(cid, call, isAsked)
     if (holding === 'unknown' && !isAsked) throw unknownPrivacy(cid)
     if (holding !== 'private' && !isAsked) return { private: false }
@@ -123,7 +126,8 @@ export class PinPrivacy {
     return pin?.mode !== 'recursive' || !(await this.#parts.hasCopy(pin, call))
   }
 
-  get #hasPrivateContent(): boolean {
+  /** Whether the cluster has ever had private content. */
+  get hasPrivateContent(): boolean {
     const { state } = this.#parts
     return state.policy()?.hasPrivateContent ?? state.trees().size > 0
   }
@@ -137,7 +141,7 @@ export class PinPrivacy {
       const { visibility } = await survey.of(cid, call)
       return visibility === 'public' ? 'public' : 'private'
     }
-    if (!isAsked && !this.#hasPrivateContent) return 'elsewhere'
+    if (!isAsked && !this.hasPrivateContent) return 'elsewhere'
     const { visibility, ...turnout } = await survey.of(cid, call)
     if (visibility === 'public' || visibility === 'private') return visibility
     return visibility === 'absent' && (await this.#hasUnreachablePin(turnout)) ? 'unknown' : 'elsewhere'
@@ -182,12 +186,15 @@ const unknownPrivacy = (cid: CidString): ApiError =>
 /** Explains the privacy of a pin that a request has made, if the request has not asked for it or has not got it. */
 export function privacyWarning(
   asked: PinOptions,
+  isUpload: boolean,
   before: Pin | undefined,
   claim: Pin,
   merged?: Pin
 ): string | undefined {
   if (asked.private === true && merged !== undefined && !isPrivate(merged))
     return `${claim.cid} stays public, because it has another claim. See quorate-ctl pin why`
+  if (isUpload && asked.private === undefined && before !== undefined && isPrivate(merged ?? claim))
+    return `${claim.cid} was pinned privately already, and stays private. To publish it, pin it with --public`
   const isSurprise = asked.private === undefined && before === undefined && readShareId(claim.cid) === undefined
   if (!isSurprise || !isPrivate(claim)) return undefined
   return `${claim.cid} is pinned privately, so strangers cannot get it. To publish it, pin it with --public`

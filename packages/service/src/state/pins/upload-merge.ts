@@ -10,8 +10,8 @@ import { PARTS_UNTIL } from './marks.ts'
 
 /**
  * Merges the claim that an upload asks for with the claimant's existing claim. The result has the later expiry and the
- * higher replication factors, and keeps the metadata, the protection and the holders. The upload decides the privacy,
- * and whether the content is sharded.
+ * higher replication factors, and keeps the metadata, the protection and the holders. The asked claim decides whether
+ * the content is sharded, and has the privacy that `pins/requests/pin-privacy.ts` has chosen.
  */
 export function strengthened(own: Pin | undefined, asked: Pin, how: UploadMerge): Pin {
   if (own === undefined || (own.protected !== true && (own.expireAtMs ?? Infinity) <= asked.timestampMs)) return asked

@@ -90,6 +90,21 @@ it('keeps a snapshot private until it is published, and says so once', async (t)
   assert.equal(await pin(FOLDER, { private: true }), true)
 })
 
+it('makes an upload public, but leaves a private pin private unless the upload says otherwise', async (t) => {
+  const { pins, pin, switchTo, state, world, warnings } = await open(t)
+  await switchTo(ROOT)
+  const call = { upload: 'keep-name', warn: (text: string) => warnings.push(text) } as const
+  const isNowPrivate = async () => isPrivate((await state.get(FOLDER))!)
+  await pins.pin(FOLDER, defaultPinOptions, call)
+  assert.deepEqual([await isNowPrivate(), world.surveys, warnings], [false, 0, []])
+  await pin(FOLDER, { private: true })
+  await pins.pin(FOLDER, defaultPinOptions, call)
+  await pins.pinMany([{ cid: FOLDER, options: defaultPinOptions }], call)
+  assert.deepEqual([await isNowPrivate(), warnings.map((text) => text.includes('stays private'))], [true, [true, true]])
+  await pins.pin(FOLDER, { ...defaultPinOptions, private: false }, call)
+  assert.equal(await isNowPrivate(), false)
+})
+
 it('decides for each line of a list, and for the new content of an update', async (t) => {
   const { pins, pin, switchTo, state } = await open(t)
   await switchTo(ROOT)

@@ -184,7 +184,6 @@ interface MeasuredRoot {
 const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad-request'])
 
 /** The options of the pin of a single block. Like every upload, it publishes its content. */
-const PUBLISHED = { ...defaultPinOptions, private: false }
 
 class MissingBlockError extends InvalidPinError {}
 
@@ -276,14 +275,14 @@ class OwnerUpload implements UploadHandler {
   async keepBlock(cid: CidString): Promise<void> {
     if (!this.#isUnpinned) {
       try {
-        return void (await this.keep([cid], PUBLISHED))
+        return void (await this.keep([cid], defaultPinOptions))
       } catch (error) {
         if (!(error instanceof MissingBlockError)) throw error
       }
     }
     const { bytes } = await this.#measure({ cid, mode: 'direct' })
     await this.#commit(bytes, true, () => this.#request([this.#unpinned({ cid, bytes }, 'direct')]))
-    if (!this.#isUnpinned) await this.#request([{ cid, options: PUBLISHED, upload: 'keep-name' }])
+    if (!this.#isUnpinned) await this.#request([{ cid, options: defaultPinOptions, upload: 'keep-name' }])
   }
 
   async measure(cid: CidString): Promise<number> {
