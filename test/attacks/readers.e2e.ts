@@ -108,10 +108,10 @@ describe('a leader with hostile readers', () => {
       get(`${roots.deepFolder}${'/0'.repeat(1500)}`)
     ],
     'wide folders': () => [
-      get(`${roots.wideFolder}/`),
+      get(`${roots.wideFolder}/`, undefined, 'Accept: text/html\r\n'),
       get(`${roots.wideFolder}?format=tar`),
       get(`${roots.wideFolder}?format=car&car-dups=y`),
-      get(`${roots.longNames}/`)
+      get(`${roots.longNames}/`, undefined, 'Accept: text/html\r\n')
     ],
     'tiny leaves': () =>
       [roots.tinyLeaves, roots.emptyLeaves, roots.deepFile].flatMap((root) => [

@@ -34,7 +34,7 @@ import { sendFile } from './file-body.ts'
 import { KnownFiles } from './known-files.ts'
 import { extensionOf, hasType, mediaTypeOf, mediaTypeOfName, passiveType, SNIFFED_BYTES } from './media-type.ts'
 import { findRule, locationOf, MAX_REDIRECTS_BYTES, pagesOf, type Rule } from './redirects-file.ts'
-import { type ContentRequest, refuseBelow } from './request.ts'
+import { acceptedTypes, type ContentRequest, refuseBelow } from './request.ts'
 import { Responder } from './responder.ts'
 
 /**
@@ -275,9 +275,12 @@ export class ContentAnswer extends Responder {
         : './',
       cid: cid.toString(),
       hasParent: names.length > 0,
+      isForPerson: acceptedTypes(this.request.raw).includes('text/html'),
       entries: describer.describe(entriesOf(cid, this.blocks, this.signal))
     }
     const html = await directoryPage(listing, this.blocks.allowance)
+    if (describer.hasTimedOut && !listing.isForPerson)
+      throw new ApiError('ipfs-timeout', 'the listing cannot tell files from folders, because a block did not arrive')
     // An entry that could not be read may be a folder whose link lacks its slash, so such a page must not be cached.
     return this.sendPage(describer.hasFailed ? undefined : etag, html)
   }

@@ -2,6 +2,7 @@
 
 import { escapeName } from '@quorate/base/byte-names'
 import { formatBytes } from '@quorate/base/format-bytes'
+import { ApiError } from '@quorate/client/api'
 import { type Allowance, unlimited } from '@quorate/ipfs/dag'
 import type { DescribedEntry } from './entry-describer.ts'
 
@@ -26,6 +27,8 @@ export interface DirectoryPage {
   readonly linkBase: string
   readonly cid: string
   readonly hasParent: boolean
+  /** A person reads on the page that it is cut off. A program that copies the listing would not notice that. */
+  readonly isForPerson: boolean
   readonly entries: AsyncIterable<Pick<DescribedEntry, 'name' | 'size' | 'type'>>
 }
 
@@ -33,8 +36,9 @@ const STYLE = `:root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-s
 h1{font-size:1.2rem;overflow-wrap:anywhere}table{width:100%;border-collapse:collapse}td{padding:.3rem 0;border-top:1px solid #8884;overflow-wrap:anywhere}
 td+td{text-align:right;white-space:nowrap;padding-left:1rem}small{opacity:.7;overflow-wrap:anywhere}`
 
+/** @throws {ApiError} `too-large` if a program would get only a part of the entries */
 export async function directoryPage(
-  { path, linkBase, cid, hasParent, entries }: DirectoryPage,
+  { path, linkBase, cid, hasParent, isForPerson, entries }: DirectoryPage,
   allowance: Allowance = unlimited
 ): Promise<string> {
   const rows: string[] = []
@@ -59,6 +63,11 @@ export async function directoryPage(
     await allowance.turn(rowCharacters - counted)
     counted = rowCharacters
   }
+  if (isCut && !isForPerson)
+    throw new ApiError(
+      'too-large',
+      `a listing can show only ${rows.length} of the entries of this folder. Download the folder with ?format=tar`
+    )
   return page(
     `Index of ${path}`,
     `<p><small>${escapeHtml(cid)}</small></p>

@@ -28,7 +28,7 @@ const UNKNOWN: Description = { type: 'unknown' }
 export class EntryDescriber {
   readonly #blocks: BlockSource
   readonly #signal: AbortSignal
-  #hasTimedOut = false
+  hasTimedOut = false
   /** Whether any entry has got the type `unknown`. */
   hasFailed = false
 
@@ -58,7 +58,7 @@ export class EntryDescriber {
       })
     )
     this.#signal.throwIfAborted()
-    this.#hasTimedOut ||= deadline.signal.aborted
+    this.hasTimedOut ||= deadline.signal.aborted
     this.hasFailed ||= described.some(({ type }) => type === 'unknown')
     return described
   }
@@ -67,7 +67,7 @@ export class EntryDescriber {
     const { guard, read, allowance = unlimited } = this.#blocks
     guard?.check(cid)
     if (cid.code !== DAG_PB) return { type: cid.code === RAW ? 'file' : 'other' }
-    if (this.#hasTimedOut) return UNKNOWN
+    if (this.hasTimedOut) return UNKNOWN
     const bytes = await read(cid)
     const { type = 'other', size = 0 } = orUndefined(() => new UnixFsBlock(cid, bytes)) ?? {}
     await allowance.turn(bytes.length / BYTES_PER_WORK)

@@ -144,8 +144,12 @@ describe('the gateway', () => {
       CID.parse(other.root),
       shards.map((shard, at) => [`1${at}`, shard])
     )
-    const page = await other.get(`/ipfs/${other.root}/`)
+    const page = await other.get(`/ipfs/${other.root}/`, { accept: 'text/html' })
     assert.match(page.body.toString('latin1', page.body.length - 100), /Only the first 3 entries are listed/)
+    // A program that copies the listing would not see that sentence.
+    const forProgram = await other.get(`/ipfs/${other.root}/`)
+    assert.equal(forProgram.status, 413)
+    assert.match(String(forProgram.body), /a listing can show only 3 of the entries .* \?format=tar/)
     assert.match(
       String((await other.get(`/ipfs/${other.root}?format=tar`)).body),
       /the path of .* has more than 4096 characters/

@@ -38,7 +38,7 @@ const MAX_NAME_CHARACTERS = 255
 
 /**
  * Maps the statuses of copies to the status of the whole pin, in order of precedence: the first row that matches any
- * copy wins. An unreachable peer does not affect the status.
+ * copy wins.
  */
 const copyStates: readonly (readonly [RequestStatus, readonly TrackerStatus[]])[] = [
   ['failed', ['pin_error', 'unpin_error']],
@@ -63,9 +63,16 @@ export function decidingCopies({ peerMap, allocations }: Copies): readonly PinIn
   return Object.values(peerMap).filter(({ storing }) => isOnlyStored || storing === undefined)
 }
 
-/** Returns the status of the whole pin. It is `queued` if no peer has started pinning it. */
-export function requestStatusOf(info: Copies): RequestStatus {
-  const found = new Set(decidingCopies(info).map(({ status }) => status))
+/**
+ * Returns the status of the whole pin. It is `queued` if no peer has started pinning it.
+ *
+ * @param minimum - with fewer complete copies, a holder that does not respond counts as one that is still pinning
+ */
+export function requestStatusOf(info: Copies, minimum = 1): RequestStatus {
+  const statuses = decidingCopies(info).map(({ status }) => status)
+  const found = new Set(statuses)
+  const complete = statuses.filter((status) => status === 'pinned').length
+  if (found.has('cluster_error') && complete > 0 && complete < minimum) found.add('pinning')
   return copyStates.find(([, states]) => states.some((state) => found.has(state)))?.[0] ?? 'queued'
 }
 

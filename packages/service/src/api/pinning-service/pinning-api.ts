@@ -255,7 +255,7 @@ class PinRoutes {
     const info = await peer.pins.status(pin.cid, { local: false }, { signal })
     const state = {
       created: createdOf(pin),
-      status: requestStatusOf(info),
+      status: requestStatusOf(info, pin.replicationFactorMin),
       details: detailsOf(info),
       warning: pin.warning
     }

@@ -26,11 +26,13 @@ interface PinStatus {
 describe('the Pinning Service API', () => {
   const pins = new Map<string, Pin>()
   const states = new Map<string, TrackerStatus>()
+  const withHolderDown = new Set<string>()
   const statusOf = (pin: Pin): GlobalPinInfo => {
     const status = states.get(pin.cid) ?? 'pinned'
     const error = status === 'pin_error' ? 'no provider was found' : ''
     const copy = { ...exampleStatus.peerMap[peerA]!, status, error, ipfsPeerAddresses: [delegate] }
-    return { ...exampleStatus, ...pin, createdMs: pin.timestampMs, peerMap: { [peerA]: copy } }
+    const down = withHolderDown.has(pin.cid) && { other: { ...copy, status: 'cluster_error' as const } }
+    return { ...exampleStatus, ...pin, createdMs: pin.timestampMs, peerMap: { [peerA]: copy, ...down } }
   }
   const find = (cid: string): Pin => {
     const pin = pins.get(cid)
@@ -172,6 +174,17 @@ describe('the Pinning Service API', () => {
     assert.deepEqual(await find(`${all}&after=2027-01-01T00:00:00Z`), [])
     const { body } = await call('GET', `/pins/${blue}`)
     assert.deepEqual([body.status, body.info.status_details], ['failed', 'alpha: no provider was found'])
+  })
+
+  it('does not call a pin pinned while a holder that its minimum needs is down', async () => {
+    const cid = newCid()
+    await call('POST', '/pins', { cid })
+    withHolderDown.add(cid)
+    const statusWith = async (replicationFactorMin: number) => {
+      pins.set(cid, { ...find(cid), replicationFactorMin })
+      return (await call('GET', `/pins/${cid}`)).body.status
+    }
+    assert.deepEqual([await statusWith(2), await statusWith(1), await statusWith(-1)], ['pinning', 'pinned', 'pinned'])
   })
 
   it('explains what is wrong with a request', async () => {
