@@ -88,6 +88,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Pins.mayReveal': { cid, after: 1 },
     'Fences.passed': { after: 1 },
     'Fences.pass': { fence: 1, after: 1 },
+    'Pins.attempt': { cid, id: '00000000-0000-4000-8000-000000000000', stamp, after: 1 },
     'Pins.unpin': { cid, stamp, after: 1 },
     'Servers.add': { peer: id },
     'Servers.admit': { peer: 'generated' },

@@ -11,6 +11,7 @@ import { parseCid } from '@quorate/ipfs/dag'
 import { type CommandParts, type Commands, command, type RawCall } from './commands.ts'
 import { DAG_IMPORT, importDag, pinsRoots } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
+import { awaitBlockCopies } from './pin-waiting.ts'
 import { BLOCK_PUT, DAG_PUT } from './storing.ts'
 
 /** One line of Kubo's response. Each of the commands reports its CID in a different field. */
@@ -22,14 +23,17 @@ interface StoredLine {
 
 export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands {
   const { peer } = parts
-  async function* store({ request, signal }: RawCall, isPinned: boolean): AsyncGenerator<object> {
+  async function* store({ request, signal }: RawCall, isPinned: boolean, isBig: boolean): AsyncGenerator<object> {
     const answer = await accepted(kubo, request, signal)
     for await (const lines of splitLines(answer, maxLineBytes)) {
       for (const text of lines.filter((some) => some.trim() !== '')) {
         const line = JSON.parse(text) as StoredLine
         const cid = line.Key ?? line.Cid?.['/'] ?? line.Root?.Cid['/']
-        if (cid !== undefined && isPinned && !line.Root?.PinErrorMsg)
-          await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal, upload: 'keep-name' })
+        if (cid !== undefined && isPinned && !line.Root?.PinErrorMsg) {
+          const pin = await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal, upload: 'keep-name' })
+          // No other peer can fetch a block that is too large for the network.
+          if (!isBig) await awaitBlockCopies(parts, pin, { signal })
+        }
         yield line
       }
     }
@@ -37,8 +41,11 @@ export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands
     if (failure !== undefined) throw new IpfsRequestError(failure)
   }
   return {
-    'block/put': command({ ...BLOCK_PUT, run: (call) => store(call, call.options.pin) }),
-    'dag/put': command({ ...DAG_PUT, run: (call) => store(call, call.options.pin) }),
+    'block/put': command({
+      ...BLOCK_PUT,
+      run: (call) => store(call, call.options.pin, call.options['allow-big-block'])
+    }),
+    'dag/put': command({ ...DAG_PUT, run: (call) => store(call, call.options.pin, call.options['allow-big-block']) }),
     'dag/import': command({
       ...DAG_IMPORT,
       // Normally import as a cluster upload, because Kubo would not keep a partial DAG. Forward to Kubo if nothing is
@@ -47,7 +54,7 @@ export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands
         const isPinned = pinsRoots(call.options)
         // Kubo before 0.42 ignores `--local-only`, and would pin the roots.
         if (!isPinned && call.options['pin-roots'] === undefined) call.request.url += '&pin-roots=false'
-        return !isPinned || call.options['allow-big-block'] ? store(call, isPinned) : importDag(parts, call)
+        return !isPinned || call.options['allow-big-block'] ? store(call, isPinned, true) : importDag(parts, call)
       }
     })
   }

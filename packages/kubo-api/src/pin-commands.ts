@@ -53,17 +53,24 @@ export function pinCommands(parts: CommandParts): Commands {
         // An existing pin keeps its other options, except for an expiry: to Kubo's clients, every pin is permanent.
         const stated = ['mode', 'expireAtMs', ...(options.name === '' ? [] : (['name'] as const))] as const
         async function pinAll() {
+          const asked = { ...defaultPinOptions, name: options.name, mode } as const
           const wereDirect = new Set<CidString>()
           const [pins, warnings]: [string[], string[]] = [[], []]
+          // As in Kubo, nothing is pinned until all content is there, so a request that is given up leaves no pin.
+          await using attempts = new AsyncDisposableStack()
+          const attempted: CidString[] = []
           for (const cid of cids) {
             await awaitRoot(parts, cid, call)
             if (mode === 'recursive' && (await isDirect(peer, cid, call))) wereDirect.add(cid)
-            const pin = await peer.pins.pinPath(
-              `/ipfs/${cid}`,
-              { ...defaultPinOptions, name: options.name, mode },
-              { signal, stated, warn: (message) => warnings.push(message) }
-            )
-            pins.push(pin.cid)
+            if (attempts.use(await peer.pins.attempt?.(cid, asked, { signal })) !== undefined) attempted.push(cid)
+          }
+          for (const cid of attempted) {
+            await awaitCopies(parts, cid, call, wereDirect.has(cid))
+            wereDirect.delete(cid)
+          }
+          for (const cid of cids) {
+            const warn = (message: string) => warnings.push(message)
+            pins.push((await peer.pins.pinPath(`/ipfs/${cid}`, asked, { signal, stated, warn })).cid)
           }
           for (const cid of pins) await awaitCopies(parts, cid, call, wereDirect.has(cid))
           return { Pins: pins.map(call.cidText), ...(warnings.length > 0 && { Warning: warnings.join('. ') }) }

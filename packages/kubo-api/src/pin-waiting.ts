@@ -4,10 +4,11 @@
  */
 
 import { Backoff, Deadline, fallbackOn, pause, pauseOrThrow } from '@quorate/base'
-import { type CidString, PinNotFoundError } from '@quorate/client/api'
+import { type CidString, defaultPinOptions, type Pin, PinNotFoundError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
-import { builtInBytes, parseCid } from '@quorate/ipfs/dag'
+import { builtInBytes, parseCid, RAW } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
 import type { CommandParts, ProxyCall } from './commands.ts'
 import { walkMembers } from './walk-members.ts'
 
@@ -24,8 +25,7 @@ const PAUSE_PER_COUNT = 10
 
 /**
  * Waits until a member or the IPFS network has the first block of some content, for at most `ROOT_SEARCH_MS`. A request
- * for content that nobody has, which its caller gives up, thus leaves no pin behind. Removing the pin afterwards would
- * not be safe, because somebody else may have asked for it in the meantime.
+ * for content that nobody has, which its caller gives up, thus changes nothing in the cluster.
  */
 export async function awaitRoot(
   { peer, connector, owned }: CommandParts,
@@ -79,6 +79,23 @@ export async function awaitCopies(
       throw new IpfsRequestError(`pin: ${verdict.reason}. See quorate-ctl status ${cid}`)
     await pauseOrThrow(backoff.next(), signal)
   }
+}
+
+/**
+ * Waits for the copies of a block that has just been pinned, and of its DAG if the members have all of it. Otherwise
+ * the pin cannot complete yet, because the caller sends the blocks below it later. The holders then fetch the block
+ * alone, under the CID that names its bytes as a raw block. Their pin protects it from then on.
+ */
+export async function awaitBlockCopies(parts: CommandParts, pin: Pin, call: WaitingCall): Promise<void> {
+  const { peer } = parts
+  const { cid, replicationFactorMin, replicationFactorMax, allocations: userAllocations } = pin
+  const { code, multihash } = parseCid(cid)
+  if (code === RAW || (await isComplete(peer, cid, call))) return await awaitCopies(parts, cid, call)
+  const raw = CID.createV1(RAW, multihash).toString()
+  const copies = { replicationFactorMin, replicationFactorMax, userAllocations }
+  const options = { ...defaultPinOptions, ...copies, private: pin.private === true }
+  await using attempt = await peer.pins.attempt?.(raw, options, { signal: call.signal })
+  if (attempt !== undefined) await awaitCopies(parts, raw, call)
 }
 
 async function isComplete(peer: ClusterPeer, cid: CidString, call: WaitingCall): Promise<boolean> {

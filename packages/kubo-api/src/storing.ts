@@ -11,7 +11,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { type CommandParts, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { flag, integer, text } from './options.ts'
-import { awaitCopies } from './pin-waiting.ts'
+import { awaitBlockCopies } from './pin-waiting.ts'
 
 const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }
 
@@ -83,15 +83,14 @@ export async function storeBlock(
 ): Promise<void> {
   const { peer, connector } = parts
   // This throws if the block's links cannot be decoded, because no peer could ever complete its pin.
-  const isWhole = isPinned && packedLinksOf(cid, bytes).length === 0
+  if (isPinned) packedLinksOf(cid, bytes)
   const { owned } = peer.content
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal, isPublic })
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic })
   try {
-    if (isPinned) await peer.pins.pin(cid.toString(), defaultPinOptions, { signal, upload: 'keep-name' })
-    else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
-    // A block with links cannot wait, because the caller may send the blocks below it later.
-    if (isWhole) await awaitCopies(parts, cid.toString(), { signal })
+    if (!isPinned) return connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
+    const pin = await peer.pins.pin(cid.toString(), defaultPinOptions, { signal, upload: 'keep-name' })
+    await awaitBlockCopies(parts, pin, { signal })
   } finally {
     stored.release()
   }

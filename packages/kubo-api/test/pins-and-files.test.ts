@@ -151,14 +151,19 @@ describe("the proxy's commands for pins", () => {
     assert.equal(copiesOf.mock.callCount(), 3)
   })
 
-  it('waits for the copies of a pinned block, unless it has links', async (t) => {
-    const steps: string[] = []
-    const putBlocks = async () => ({ release: () => steps.push('released') })
-    const parts = { peer, connector: { putBlocks } as unknown as IpfsConnector }
-    t.mock.method(peer.pins, 'pin', async () => examplePin)
-    t.mock.method(peer, 'copiesOf', async () => ({ type: steps.push('asked') < 2 ? 'waiting' : 'reached' }))
-    for (const cid of [leaf, broken]) await storeBlock(parts, { cid, bytes: blocks.get(String(cid))! }, true, t.signal)
-    assert.deepEqual(steps, ['asked', 'asked', 'released', 'released'])
+  it('waits for the copies of a pinned block, and of its DAG if that is complete', async (t) => {
+    const putBlocks = async () => ({ release: () => undefined })
+    const attempt = async () => new AsyncDisposableStack()
+    const parts = { peer: { ...peer, pins: { ...peer.pins, attempt } }, connector: { putBlocks } as never }
+    t.mock.method(parts.peer.pins, 'pin', async (cid: string) => ({ ...examplePin, cid }))
+    const asked: string[] = []
+    t.mock.method(parts.peer, 'copiesOf', async (cid: string) => ({
+      type: asked.push(cid) % 2 ? 'waiting' : 'reached'
+    }))
+    for (const cid of [leaf, root, broken])
+      await storeBlock(parts, { cid, bytes: blocks.get(String(cid))! }, true, t.signal)
+    const alone = CID.createV1(RAW, broken.multihash)
+    assert.deepEqual(asked, [leaf, leaf, root, root, alone, alone].map(String))
   })
 
   it('verifies pins by their blocks', async () => {

@@ -70,6 +70,7 @@ export interface ReplicatedPinset {
  *
  * - `operators`: a pin by the operators.
  * - `upload`: an incomplete upload, such as part of a DAG or shards that have no root yet.
+ * - `upload:<ID>`: a request that waits for the content before it pins it (see {@link PinAttempt}).
  * - `series:<hash>`: the version list of a name, or a followed path. The hash is that of the series ID.
  * - `mirror:<datacenter>`: a pin that is mirrored from another datacenter.
  * - `root:<CID>`: the root of the sharded content to which this shard belongs.
@@ -81,7 +82,7 @@ export interface ReplicatedPinset {
 export type Claimant =
   | 'operators'
   | 'upload'
-  | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner' | 'tree'}:${string}`
+  | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner' | 'tree' | 'upload'}:${string}`
 
 export interface Claim {
   readonly claimant: Claimant
@@ -194,6 +195,17 @@ export interface PinCall extends RemovalOptions, WarnOptions {
   readonly upload?: UploadMerge | undefined
 }
 
+/**
+ * The claim of one request that waits for content. It makes the holders fetch the content. It belongs to that request
+ * alone, so ending it cannot remove anybody else's pin.
+ */
+export interface PinAttempt {
+  readonly cid: CidString
+  readonly id: string
+  /** The options of the claim, or undefined to end it. */
+  readonly options?: PinOptions | undefined
+}
+
 /** A *fence* limits how long a write may rely on the leases of its holders (decision 0100). */
 export interface Fences {
   /** Returns the fence for a write that is about to be copied. Undefined until a client has received one. */
@@ -221,6 +233,13 @@ export interface Pins extends PinsetReader {
    * node has not heard of yet. If it resolves to undefined, the CID was not new, and the caller must use `pin`.
    */
   pinIfNew?(cid: CidString, options: PinOptions, call?: AbortOptions): Promise<Pin | undefined>
+  /**
+   * Makes, renews or ends the claim of an attempt.
+   *
+   * @returns false if no claim was made, because the operators' pin already asks for the content, or because the
+   *   cluster lacks the feature level
+   */
+  attempt?(attempt: PinAttempt, call?: AbortOptions): Promise<boolean>
   /**
    * Returns a pin as the API shows it. Unlike `get`, it leaves out the options of superseded claims, and returns
    * undefined for a pin that is {@link Hidden}.
@@ -311,6 +330,11 @@ export interface PinsApi {
    * Pins the CIDs of a bulk request while its lines are still arriving. Yields the results in the order of the lines.
    */
   pinMany(lines: AsyncIterable<readonly PinLine[]>, call?: AbortOptions): AsyncIterable<readonly PinAnswer[]>
+  /**
+   * Makes the holders fetch content until the result is disposed of (see {@link PinAttempt}). If the result is
+   * undefined, as it is for an owner, only a pin does that.
+   */
+  attempt?(cid: CidString, options: PinOptions, call?: AbortOptions): Promise<AsyncDisposable | undefined>
   pinPath(path: string, options: PinOptions, call?: PinCall): Promise<Pin>
   unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
   unpinPath(path: string, call?: RemovalOptions): Promise<Pin>

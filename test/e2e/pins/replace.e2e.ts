@@ -347,6 +347,33 @@ it('changes only the options that a pin request gives, unless it replaces them',
   assert.deepEqual(await optionsOf(cid), ['', {}, -1, false])
 })
 
+it('leaves no pin if a waiting pin/add is given up, and keeps a pin that was made meanwhile', async () => {
+  const missing = randomBytes(100)
+  const cid = await version([], [missing])
+  async function giveUp(meanwhile: () => Promise<unknown>): Promise<void> {
+    const leaving = new AbortController()
+    const url = `http://127.0.0.1:${ports.proxy}/api/v0/pin/add?arg=${cid}`
+    const request = assert.rejects(fetch(url, { method: 'POST', signal: leaving.signal }), { name: 'AbortError' })
+    await until('the holders fetch the content', async () => (await holders(cid)).length > 0)
+    await meanwhile()
+    leaving.abort()
+    await request
+    await until('the claim of the request has ended', async () => !(await holders(cid)).includes('upload'))
+  }
+  await giveUp(async () => undefined)
+  assert.deepEqual((await admin.claims(cid)).claims, [])
+  await giveUp(() => admin.pin(cid))
+  assert.equal((await admin.allocation(cid)).pin.expireAtMs, undefined)
+  await admin.unpin(cid)
+})
+
+it('pins a document whose links lead to nothing yet, and then the rest', async () => {
+  const late = randomBytes(100)
+  const cid = (await proxy('dag/put?pin=true', JSON.stringify([{ '/': rawCid(late) }]))).json.Cid['/']
+  await supply(late)
+  await untilPinned(cid)
+})
+
 it('warns if an expired pin loses its protection', async () => {
   const cid = inlineCid(3)
   await admin.pin(cid, { protected: true, expireAtMs: Date.now() + 2000 })

@@ -150,7 +150,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     options: ['parted', 'on', 'under-gc'],
     weight: () => 2
   },
-  pins: { operations: ['pin', 'pin', 'pin-import'], options: ['direct', 'merge'] },
+  pins: { operations: ['pin', 'pin', 'pin-import', 'pin-merge'], options: ['direct', 'merge'] },
   marks: { operations: ['pin', 'pin-import'], options: ['mark', 'merge'] },
   expiry: {
     operations: ['protect', 'add', 'pin-import', 'await-expiry'],

@@ -199,6 +199,35 @@ export const pinOperations: Operations = {
     }
   },
 
+  /** Two peers change different options of one pin at the same time. Both changes must take effect. */
+  'pin-merge': {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER, and: PEER },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const own = entry.claims.get('operator')
+      // Only a pin that is sure to exist until both requests have arrived has options to keep.
+      if (own?.extent !== ALL || own.expiresAtMs < Date.now() + 600_000 || lacksPeers(world, entry, own)) return false
+      const { cid } = entry.item
+      const { options, claim } = pinOptions(world, { expire: 'late' })
+      const metadata = { merged: String(claim.expiresAtMs) }
+      const send = (peer: string | undefined, given: typeof options) =>
+        world.cluster.client(peer).pin(cid, given, { merge: true })
+      const [expiring, marking] = await Promise.all([
+        world.request(true, () => send(args.at, options)),
+        world.request(true, () => send(args.and, { metadata }))
+      ])
+      if (expiring === undefined) return true
+      entry.claim('operator', { ...own, expiresAtMs: claim.expiresAtMs })
+      if (marking === undefined) return true
+      const { claims } = await world.eventually(() => world.cluster.client().claims(cid))
+      const pin = claims.find(({ holder }) => holder === 'operators')?.pin
+      const hasBoth = pin?.expireAtMs === claim.expiresAtMs && pin.metadata.merged === metadata.merged
+      demand(hasBoth, 'error', `${entry.item.name} has lost one of two concurrent changes`)
+      return true
+    }
+  },
+
   'pin-import': {
     usesClaims: true,
     args: { at: PEER },

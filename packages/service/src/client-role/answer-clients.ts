@@ -238,6 +238,9 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     )
     return withIndex({ refusals, warnings })
   })
+  handle(rpcMethods.pins.attempt, async ({ cid, id, options, stamp }, { signal }) =>
+    withIndex({ isMade: await pins.attempt({ cid, id, options }, { signal, stamp }) })
+  )
   handle(rpcMethods.pins.unpin, async ({ cid, stamp, by, isUpload }, { peer, signal }) => {
     const call = { signal, stamp, by: by ?? `peer ${nameOfPeer(peer)}` }
     const pin = await pins.unpin(cid, isUpload ? { ...call, claimant: UPLOAD } : call)

@@ -10,6 +10,7 @@ import type {
   Fences,
   KeptLookUp,
   PageOptions,
+  PinAttempt,
   PinCall,
   PinRecord,
   PinRecordReader,
@@ -170,6 +171,12 @@ export class RemotePins implements Pins {
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
       return some.map((_, at) => errors.get(at))
     })
+  }
+
+  async attempt(attempt: PinAttempt, call: AbortOptions = {}): Promise<boolean> {
+    // For 0.26.0: it lacks this call.
+    const answer = await this.#parts.write('pin', methods.attempt, attempt, call).catch(fallbackOn('unknown-method'))
+    return answer?.isMade === true
   }
 
   async scan({ statuses: _statuses, ...query }: PinSearch, call: AbortOptions = {}): Promise<PinPage> {

@@ -18,8 +18,11 @@ export const PRIVACY_LEVEL = 16
 /** The level of the records that safe defaults rely on, such as which job has written the destination of a sync. */
 export const SAFE_DEFAULTS_LEVEL = 17
 
+/** The level at which the state machine merges a `pin add`, and a waiting request has a claim of its own. */
+export const PIN_REQUESTS_LEVEL = 18
+
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 17
+export const SUPPORTED_LEVEL = 18
 
 /**
  * The request needs a feature that stays off until every server supports it. Another peer recognizes this error by the

@@ -16,6 +16,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { ListOptions, Pins, PinsApi, WarnOptions } from '@quorate/ports'
 import { isExpired } from '../../pins/requests/local-pins.ts'
+import { beginAttempt } from '../../pins/requests/pin-attempt.ts'
 import { MAX_BATCHES, pinLines } from '../../pins/requests/pin-lines.ts'
 import { refusalOf, refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
@@ -35,7 +36,7 @@ const PINS_PER_TURN = 32
 export interface PinOperationsComponents {
   readonly pins: Pick<
     Pins,
-    'pin' | 'pinMany' | 'unpin' | 'protect' | 'scan' | 'claims' | 'replacements' | 'refresh'
+    'pin' | 'attempt' | 'pinMany' | 'unpin' | 'protect' | 'scan' | 'claims' | 'replacements' | 'refresh'
   > & {
     get(cid: CidString, call?: ListOptions): Promise<Pin | undefined>
     list(call?: ListOptions): AsyncIterable<Pin>
@@ -73,6 +74,15 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
       refuseDenied(denyList, cid)
       try {
         return await pins.pin(cid, options, call)
+      } catch (error) {
+        throw advised(error)
+      }
+    },
+    async attempt(cid, options, call = {}) {
+      refuseIfReadOnly()
+      refuseDenied(denyList, cid)
+      try {
+        return pins.attempt && (await beginAttempt(pins.attempt, cid, options, call))
       } catch (error) {
         throw advised(error)
       }

@@ -38,7 +38,7 @@ import { LeaderCalls } from './leader-calls.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
 import { errorOfOwner } from './owner-errors.ts'
-import { PinCommits, type PinsWriteOptions } from './pin-commits.ts'
+import { PinCommits, type PinsWriteOptions, type PinWriteOptions } from './pin-commits.ts'
 import { Proposer, type WriteOptions } from './proposer.ts'
 import { removalNow } from './removal-time.ts'
 
@@ -91,7 +91,7 @@ export class RaftConsensus {
    *
    * @throws {ConsensusUnavailableError} if no quorum is reached in time
    */
-  async logPin(pin: Pin, options: WriteOptions & Pick<ClaimScope, 'upload'> = {}): Promise<void> {
+  async logPin(pin: Pin, options: PinWriteOptions = {}): Promise<void> {
     checkPin(pin)
     await this.#pins.one(encodePin(pin), options)
   }

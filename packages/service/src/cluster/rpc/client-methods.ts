@@ -172,6 +172,12 @@ export const clientMethods = {
         index: count
       }
     ),
+    attempt: unary(
+      'Pins.attempt',
+      'member',
+      { cid, id: z.uuid(), options: pinOptions.optional(), stamp, after },
+      { isMade: z.boolean(), index: count }
+    ),
     unpin: unary('Pins.unpin', 'member', { cid, stamp, after, by, isUpload: z.boolean().optional() }, writtenPin),
     /**
      * Lists the roots of the trash entries whose content is still kept. This includes shards, and roots that were

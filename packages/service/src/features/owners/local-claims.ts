@@ -31,7 +31,7 @@ import { privacyWarning } from '../../pins/requests/pin-privacy.ts'
 import { labelledLike, overruled } from '../../pins/requests/upload-request.ts'
 import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
-import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
+import { PIN_REQUESTS_LEVEL, SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
 import { splitBatch } from '../../state/log/ops.ts'
 import {
   adding,
@@ -48,6 +48,7 @@ import { visibleEntry } from '../../state/owners/owners-state.ts'
 import { excessOf, NO_USAGE, withUsage } from '../../state/owners/stored-owner.ts'
 import { ownerClaimant } from '../../state/pins/claims.ts'
 import { LINEAGE, MANAGED_BY } from '../../state/pins/marks.ts'
+import { changesOf } from '../../state/pins/option-merge.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { approximateBytes } from '../../state/pins/recent-list.ts'
 import { strengthened } from '../../state/pins/upload-merge.ts'
@@ -147,7 +148,8 @@ export class LocalOwnerClaims implements OwnerClaims {
       const [content, holders] = found.get(cid)!
       const source = options.pinUpdate === undefined ? undefined : found.get(options.pinUpdate)![0]
       try {
-        const claim = this.#prepare(owner, request, { content, source, holders, earlier: asked.get(cid), mergesHere })
+        const known = { content, source, holders, earlier: asked.get(cid), mergesHere, stated: requests[at]!.stated }
+        const claim = this.#prepare(owner, request, known)
         const excess = claim && content === undefined ? this.#recordExcess(name, claim) : undefined
         if (excess !== undefined) return excess
         if (claim !== undefined && claim.isUnpinned !== true) asked.set(cid, claim.pin)
@@ -254,6 +256,8 @@ export class LocalOwnerClaims implements OwnerClaims {
       readonly holders: readonly PeerIdString[]
       readonly earlier: Pin | undefined
       readonly mergesHere: boolean
+      /** The options that the caller has stated. The decision about the privacy may have changed those of `request`. */
+      readonly stated: OwnerRequest['stated']
     }
   ): NewClaim | undefined {
     const { requests } = this.#parts
@@ -280,6 +284,10 @@ export class LocalOwnerClaims implements OwnerClaims {
     const { allocations } = requests.allocated(merged, holders, { placed, isLenient })
     const isMeasured = bytes !== undefined || (content?.claims.length ?? 0) > 0
     const sent = { ...(known.mergesHere ? merged : asked), allocations: isMeasured ? allocations : [] }
+    const { stated: given } = known
+    const isMerged = given !== undefined && !isUnpinned && (replaces ?? upload) === undefined
+    if (isMerged && this.#parts.consensus.hasLevel(PIN_REQUESTS_LEVEL))
+      return { pin: sent, bytes, changes: changesOf({ ...request, stated: given }, own, sent) }
     return { pin: sent, bytes, isUnpinned, replaces, ...(upload && !known.mergesHere && { upload }) }
   }
 

@@ -26,6 +26,7 @@ import type {
   ClaimOptions,
   Fences,
   Members,
+  PinAttempt,
   PinCall,
   PinPart,
   Pins,
@@ -39,12 +40,13 @@ import type {
 import { clusterClock, creatorsPin, refuseKeylessShare, withShareEnded } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
-import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
+import { PIN_REQUESTS_LEVEL, SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
 import type { ChangeFeed } from '../../state/pins/change-feed.ts'
 import {
   type ClaimedPin,
   claimOf,
+  isAttempt,
   isSuperseded,
   OPERATORS,
   unlessHidden,
@@ -52,6 +54,7 @@ import {
   withCopiesOfRoot,
   withoutOwners
 } from '../../state/pins/claims.ts'
+import { type ClaimChanges, changesOf } from '../../state/pins/option-merge.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { isPart } from '../../state/pins/removed-pin.ts'
 import { strengthened } from '../../state/pins/upload-merge.ts'
@@ -61,6 +64,7 @@ import { NoRoomError } from '../allocation/allocate.ts'
 import type { AllocationRequest } from '../allocation/candidates.ts'
 import { requirePrivateHolder } from '../holders.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
+import { claimOfAttempt } from './pin-attempt.ts'
 import { type EarlierClaims, type PinPrivacy, privacyWarning } from './pin-privacy.ts'
 import {
   hasSameFactors,
@@ -208,15 +212,19 @@ export class LocalPins implements Pins {
         : this.#allocated({ ...prepared, timestampMs: clusterClock.now() }, existing?.pin)
     const own = claimOf(existing, OPERATORS)
     const write = uploadWrite(own, pin, upload, this.#mergesHere(upload))
+    const merges = stated !== undefined && (pinUpdate ?? upload) === undefined && consensus.hasLevel(PIN_REQUESTS_LEVEL)
+    const changes = merges ? changesOf({ cid, options, stated }, own, pin) : undefined
     await this.#move(write, call)
     const staying = old && whyNotReplaced(state, old)
     if (old === undefined || staying !== undefined) {
-      await consensus.logPin(write.sent, { ...call, upload: write.upload }).catch(unlessErased)
+      await consensus.logPin(write.sent, { ...call, upload: write.upload, changes }).catch(unlessErased)
       this.#refuseErased(cid)
     } else await logReplace(consensus, old, pin, call)
     if (existing?.pin.type === 'meta-pin') await this.#parts.shards.finish(cid, [], ownCall(call))
     const mayDiffer = isUpload || existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
-    const merged = (mayDiffer ? await state.listed(cid) : undefined) ?? write.merged
+    const listed = mayDiffer || merges ? await state.listed(cid) : undefined
+    const merged =
+      listed && (mayDiffer || Buffer.compare(encodePin(listed), encodePin(pin)) !== 0) ? listed : write.merged
     const privacy = privacyWarning(options, isUpload, own, pin, merged)
     const warnings = [write.overruled(options), privacy, staying].filter(Boolean)
     if (warnings.length > 0) warn?.(warnings.join('. '), cid)
@@ -288,6 +296,8 @@ export class LocalPins implements Pins {
     const cids = new Set(requests.flatMap(({ cid, options: { pinUpdate } }) => (pinUpdate ? [cid, pinUpdate] : [cid])))
     const pins = new Map(await Promise.all([...cids].map(async (cid) => [cid, await state.claims(cid)] as const)))
     const records = new Map<CidString, Uint8Array>()
+    const changesOfPins = new Map<Uint8Array, ClaimChanges>()
+    const isAtomic = claimant === OPERATORS && upload === undefined && consensus.hasLevel(PIN_REQUESTS_LEVEL)
     /** The roots of sharded content among the requests, each with the existing pin that it replaces. */
     const roots = new Map<CidString, Pin | undefined>()
     const warnings = new Map<CidString, string>()
@@ -301,7 +311,7 @@ export class LocalPins implements Pins {
       const options = await this.#parts.privacy?.admit(request.cid, request.options, call).catch(asError)
       return options instanceof Error ? options : { ...request, options: options ?? request.options }
     }
-    const decided = await Promise.all(requests.map(claimant === OPERATORS ? decide : admit))
+    const decided = await Promise.all(requests.map(claimant === OPERATORS || isAttempt(scope) ? decide : admit))
     call.signal?.throwIfAborted()
     const refusals = decided.map((request, at) => {
       if (request instanceof Error) return request
@@ -324,7 +334,11 @@ export class LocalPins implements Pins {
         checkPin(pin)
         const write = uploadWrite(own, pin, upload, mergesHere)
         if (write.movedFrom !== undefined) moves.push(write)
-        records.set(cid, encodePin(write.sent))
+        const [record, earlier] = [encodePin(write.sent), records.get(cid)]
+        const changed = earlier === undefined ? [] : changesOfPins.get(earlier)
+        if (isAtomic && stated !== undefined && changed !== undefined)
+          changesOfPins.set(record, [...new Set([...changed, ...changesOf(requests[at]!, own, pin)])])
+        records.set(cid, record)
         const after = withClaim(existing, { claimant, pin: write.merged })
         const privacy = privacyWarning(asked, isUpload, own, pin, after.pin)
         const warning = [write.overruled(asked), privacy].filter(Boolean).join('. ')
@@ -340,11 +354,18 @@ export class LocalPins implements Pins {
     const own = ownCall({ ...call, by: 'upload' })
     const former = await Promise.all([...roots.values()].map((root) => (root ? shards.prepare(root, own) : [])))
     for (const move of moves) await this.#move(move, call)
-    const write = { ...scope, onlyNew, upload: mergesHere ? undefined : upload }
+    const write = { ...scope, onlyNew, changesOfPins, upload: mergesHere ? undefined : upload }
     await consensus.logPins([...records.values()], { ...call, ...write }).catch(unlessErased)
     for (const [at, cid] of [...roots.keys()].entries()) await shards.finish(cid, former[at]!, own)
     for (const [cid, warning] of warnings) warn?.(warning, cid)
     return refusals.map((refusal, at) => refusal ?? this.#erasureOf(requests[at]!.cid))
+  }
+
+  async attempt(attempt: PinAttempt, call: WriteOptions = {}): Promise<boolean> {
+    const { state, consensus } = this.#parts
+    return (
+      consensus.hasLevel(PIN_REQUESTS_LEVEL) && claimOfAttempt(this, await state.claims(attempt.cid), attempt, call)
+    )
   }
 
   #erasureOf(cid: CidString): Error | undefined {

@@ -26,6 +26,7 @@ import * as codec from '../codec.ts'
 import { type SeriesWrite, writeSeriesWrite } from '../names/series.ts'
 import { type NameErrorCode, nameCommands } from '../names/stored-name.ts'
 import { type OwnerErrorCode, type OwnerOperation, ownerCommands } from '../owners/owner-ops.ts'
+import type { ClaimChanges } from '../pins/option-merge.ts'
 import { cidToBytes, encodePin } from '../pins/pin-codec.ts'
 import { writeRemoval } from '../pins/removed-pin.ts'
 import { policyCommands } from '../policy/stored-policy.ts'
@@ -58,7 +59,14 @@ export interface ClaimScope {
   readonly spareBytes?: number | undefined
   /** Set if the new claims come from an upload of the operators (`upload-merge.ts`). Needs `SAFE_DEFAULTS_LEVEL`. */
   readonly upload?: UploadMerge | undefined
+  /**
+   * For each pin of a batch, in order: what it changes in the existing claim (`option-merge.ts`), or undefined if it
+   * replaces that claim. Needs `PIN_REQUESTS_LEVEL`.
+   */
+  readonly merges?: readonly (ClaimChanges | undefined)[] | undefined
 }
+
+export const mergesCodec = codec.list(codec.optional(codec.strings, codec.flag), 1)
 
 interface WithScope {
   /** Whose claims the command changes. Commands in logs from before claims have none. */
@@ -341,6 +349,7 @@ export const KIND = {
   'tree-keep': 56,
   withSpareScope: 57,
   withUploadScope: 90,
+  withMergeScope: 110,
   fence: 58,
   'tree-commit': 59,
   'owner-count': 60,
@@ -421,6 +430,7 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
 function writeScope(writer: ByteWriter, scope: ClaimScope): void {
   const { claimant, replaces = claimant, reference = '', bytes, sharedBytes, spareBytes, upload } = scope
   if (upload !== undefined) writer.u8(KIND.withUploadScope).u8(upload === 'rename' ? 1 : 0)
+  else if (scope.merges !== undefined) mergesCodec.write(writer.u8(KIND.withMergeScope), scope.merges)
   else if (bytes === undefined) writer.u8(KIND.withScope)
   else if (spareBytes) writer.u8(KIND.withSpareScope).varint(bytes).varint(spareBytes)
   else if (sharedBytes === undefined) writer.u8(KIND.withMeasuredScope).varint(bytes)

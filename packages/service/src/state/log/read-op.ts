@@ -16,6 +16,7 @@ import {
   COMMANDS,
   type DeclaredOperation,
   KIND,
+  mergesCodec,
   OP_VERSION,
   type PinRecord,
   type PurgedEntry,
@@ -144,11 +145,14 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
     case KIND.withMeasuredScope:
     case KIND.withSpareScope:
     case KIND.withUploadScope:
+    case KIND.withMergeScope:
     case KIND.withSharedScope: {
       const scope: ClaimScope = {
         ...(kind === KIND.withUploadScope
           ? { upload: codec.flag.read(reader) ? 'rename' : 'keep-name' }
-          : kind !== KIND.withScope && { bytes: reader.varint() }),
+          : kind === KIND.withMergeScope
+            ? { merges: mergesCodec.read(reader) }
+            : kind !== KIND.withScope && { bytes: reader.varint() }),
         ...(kind === KIND.withSharedScope && { sharedBytes: reader.varint() }),
         ...(kind === KIND.withSpareScope && { spareBytes: reader.varint() }),
         ...readScope(reader)

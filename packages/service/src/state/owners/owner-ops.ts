@@ -5,6 +5,7 @@
 import type { CidString, OwnerChanges, Pin } from '@quorate/client/api'
 import type { UploadMerge } from '@quorate/ports'
 import * as codec from '../codec.ts'
+import type { ClaimChanges } from '../pins/option-merge.ts'
 import { binaryCid, decodePin, encodePin, optionalCid } from '../pins/pin-codec.ts'
 import { ownerName } from './stored-owner.ts'
 
@@ -32,6 +33,8 @@ export interface NewClaim {
   readonly spareBytes?: number | undefined
   /** Set if the claim comes from an upload (`upload-merge.ts`). Needs `SAFE_DEFAULTS_LEVEL`. */
   readonly upload?: UploadMerge | undefined
+  /** What the claim changes in the existing one (`option-merge.ts`). Needs `PIN_REQUESTS_LEVEL`. */
+  readonly changes?: ClaimChanges | undefined
 }
 
 export type OwnerErrorCode =
@@ -53,6 +56,7 @@ const UNPINNED = 1
 const WITH_SHARED_BYTES = 2
 const UNPINNED_WITH_SPARE = 3
 const OF_UPLOAD = { 'keep-name': 4, rename: 5 } as const
+const WITH_CHANGES = 6
 
 /**
  * Maximum length of the error of a failed pin. Longer errors are truncated, because the state stores one for each
@@ -64,19 +68,21 @@ export const claimsIn = (operation: OwnerOperation): readonly NewClaim[] =>
   operation.kind === 'owner-claim' ? operation.claims : operation.kind === 'owner-settle' ? [operation.claim] : []
 
 const newClaim: codec.Codec<NewClaim> = {
-  write(writer, { pin, bytes, isUnpinned, replaces, sharedBytes, spareBytes, upload }) {
+  write(writer, { pin, bytes, isUnpinned, replaces, sharedBytes, spareBytes, upload, changes }) {
     const unpinned = spareBytes ? UNPINNED_WITH_SPARE : UNPINNED
-    const plain = upload === undefined ? 0 : OF_UPLOAD[upload]
+    const plain = upload === undefined ? (changes ? WITH_CHANGES : 0) : OF_UPLOAD[upload]
     const flags = isUnpinned === true ? unpinned : sharedBytes === undefined ? plain : WITH_SHARED_BYTES
     codec.optionalVarint.write(writer.bytes(encodePin(pin)), bytes)
     optionalCid.write(writer.u8(flags), replaces)
     if (flags === WITH_SHARED_BYTES) writer.varint(sharedBytes!)
     if (flags === UNPINNED_WITH_SPARE) writer.varint(spareBytes!)
+    if (flags === WITH_CHANGES) codec.strings.write(writer, changes!)
   },
   read(reader) {
     const [{ pin }, bytes, flags] = [decodePin(reader.bytes()), codec.optionalVarint.read(reader), reader.u8()]
     const claim = { pin, bytes, isUnpinned: flags === UNPINNED, replaces: optionalCid.read(reader) }
     if (flags === OF_UPLOAD['keep-name']) return { ...claim, upload: 'keep-name' }
+    if (flags === WITH_CHANGES) return { ...claim, changes: codec.strings.read(reader) }
     if (flags === OF_UPLOAD.rename) return { ...claim, upload: 'rename' }
     if (flags === UNPINNED_WITH_SPARE) return { ...claim, isUnpinned: true, spareBytes: reader.varint() }
     return flags === WITH_SHARED_BYTES ? { ...claim, sharedBytes: reader.varint() } : claim

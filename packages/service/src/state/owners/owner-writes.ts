@@ -13,6 +13,7 @@ import type { OpErrorCode, PurgedEntry, Refused } from '../log/ops.ts'
 import { nameFor } from '../names/series.ts'
 import { merge, ownerClaimant, successorOf, supersededClaimant } from '../pins/claims.ts'
 import { unmanaged } from '../pins/marks.ts'
+import { withChanges } from '../pins/option-merge.ts'
 import { cidFromBytes, encodePin } from '../pins/pin-codec.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
 import { strengthened } from '../pins/upload-merge.ts'
@@ -209,13 +210,14 @@ export class OwnerWrites {
     }
   }
 
-  /** Merges the claim of an upload with the owner's pin and pending request. */
+  /** Merges the claim of an upload or a merging request with the owner's pin and pending request. */
   #merged(name: string, claim: NewClaim): NewClaim {
-    const { upload, pin: asked } = claim
-    if (upload === undefined) return claim
+    const { upload, changes, pin: asked } = claim
+    if ((upload ?? changes) === undefined) return claim
     const content = this.#read(name, asked.cid)
     const own = ownClaim(content, ownerClaimant(name))
-    const pin = strengthened(content.request?.pin ?? own, asked, upload)
+    const base = content.request?.pin ?? own
+    const pin = upload ? strengthened(base, asked, upload) : withChanges(base, asked, changes!)
     // The claim may have been allocated for lower factors. Without allocations, it takes over those of the pin.
     const isShort = pin.replicationFactorMax > Math.max(asked.replicationFactorMax, asked.allocations.length)
     const takesOver = pin.replicationFactorMin === -1 || (own !== undefined && isShort)

@@ -34,7 +34,7 @@ const rankOf = (claimant: string): number => KINDS.indexOf(claimant.split(':', 1
 export const isClaimant = (text: string): text is Claimant =>
   text === OPERATORS ||
   text === UPLOAD ||
-  /^(?:series|mirror|root|superseded):./s.test(text) ||
+  /^(?:series|mirror|root|superseded|upload):./s.test(text) ||
   ownerOf(text) !== undefined ||
   treeOf(text) !== undefined
 
@@ -91,6 +91,14 @@ export const supersededClaimant = (successor: CidString, owner?: string): Claima
  */
 export const successorOf = ({ claimant }: Pick<Claim, 'claimant'>): CidString | undefined =>
   /^(?:owner:[^/]+\/)?superseded:(.+)$/s.exec(claimant)?.[1]
+
+export const attemptClaimant = (id: string): Claimant => `upload:${id}`
+
+export const isAttempt = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('upload:')
+
+/** Returns the pin as it would be without the requests that still wait for its content. */
+export const withoutAttempts = (claimed: ClaimedPin | undefined): ClaimedPin | undefined =>
+  claimed?.claims.some(isAttempt) ? withOnly(claimed, (claim) => !isAttempt(claim)) : claimed
 
 /** Whether this is a superseded claim of the operators or of a mirror. False for the superseded claims of owners. */
 export const isSuperseded = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('superseded:')

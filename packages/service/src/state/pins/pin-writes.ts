@@ -32,6 +32,7 @@ import {
   derivePin,
   handedOver,
   idIn,
+  isAttempt,
   isOfOperators,
   isOfOwner,
   isOfTree,
@@ -46,9 +47,11 @@ import {
   withClaim,
   withOnly,
   withOwnersClaims,
+  withoutAttempts,
   withoutClaim,
   withoutOwners
 } from './claims.ts'
+import { type ClaimChanges, withChanges } from './option-merge.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import { decodeEntry, encodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
 import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
@@ -309,26 +312,29 @@ export class PinWrites {
 
   #many(step: CommandContext, { changes, untilMs }: Command<'batch'>): CommandOutcome {
     let refused: CommandOutcome | undefined
+    const merges = step.scope?.merges?.values()
     for (const change of changes) {
+      const merge = change.kind === 'pin' ? merges?.next().value : undefined
       const value = untilMs === undefined ? undefined : this.#batch.get(pinKey(change.cidBytes))
-      const present = value && withoutOwners(decodeClaims(value, new Map()))
+      const present = value && withoutOwners(withoutAttempts(decodeClaims(value, new Map())))
       if (present !== undefined && present.pin.timestampMs > untilMs!) continue
       if (change.kind === 'unpin') this.#unpin(step, change)
       else {
-        const performed = this.#claim(step, change)
+        const performed = this.#claim(step, change, merge)
         if (!performed.result.ok) refused = performed
       }
     }
     return refused ?? this.#ended(step)
   }
 
-  #claim(step: CommandContext, { pin, cidBytes, record }: Command<'pin'>): CommandOutcome {
+  #claim(step: CommandContext, { pin, cidBytes, record }: Command<'pin'>, merge?: ClaimChanges): CommandOutcome {
     if (this.#batch.isErased(pin.cid)) return this.#failed(step, 'CONTENT_ERASED', erasedMessage(pin.cid))
     const { claimant = OPERATORS, replaces, upload } = step.scope ?? {}
     const before = this.#read(step, cidBytes)
     const isPlain = step.scope === undefined || (claimant === OPERATORS && !isMarked(pin))
     if (before === undefined && isPlain) return this.#store(step, cidBytes, record, { type: 'pin', pin })
-    const merged = upload === undefined ? pin : strengthened(claimOf(before, claimant), pin, upload)
+    const own = claimOf(before, claimant)
+    const merged = upload ? strengthened(own, pin, upload) : merge ? withChanges(own, pin, merge) : pin
     const after = withClaim(before, { claimant, pin: merged }, replaces)
     if (before !== undefined && !usesClaims(step, before)) {
       const value = isProtected(before.value) && !isProtected(record) ? encodePin(after.pin) : record
@@ -448,9 +454,11 @@ export class PinWrites {
     const { cidBytes } = before
     // The pin goes into the operators' trash even if an owner's claim still keeps the content. The owner could remove
     // that claim at any time, and doing so would create no entry in the operators' trash.
-    const { pin } = withoutOwners(before) ?? before
+    // The same holds for the claim of a waiting request, which is itself no pin that anybody would restore.
+    const { pin } = withoutOwners(withoutAttempts(before)) ?? before
+    const endsOnlyAttempts = before.claims.some(isAttempt) && before.claims.filter(hasEnded).every(isAttempt)
     const record = pin === before.pin ? recordIn(before.value) : encodePin(pin)
-    if (removal !== undefined && !keepsAllOf(withoutOwners(after)?.pin, pin)) {
+    if (removal !== undefined && !endsOnlyAttempts && !keepsAllOf(withoutOwners(withoutAttempts(after))?.pin, pin)) {
       const entry = nextEntry(removal, pin, record, this.#batch.get(trashKey(cidBytes)))
       this.#batch.set(trashKey(cidBytes), entry)
       this.#batch.chain(index, OUTCOME.trashed, entry)

@@ -3,10 +3,11 @@
  * while the upload's command is on its way. A change of this rule therefore needs a new feature level.
  */
 
-import { type Pin, pinLimits } from '@quorate/client/api'
+import type { Pin } from '@quorate/client/api'
 import type { UploadMerge } from '@quorate/ports'
 import { merge } from './claims.ts'
 import { PARTS_UNTIL } from './marks.ts'
+import { isWithinLimits } from './option-merge.ts'
 
 /**
  * Merges the claim that an upload asks for with the claimant's existing claim. The result has the later expiry and the
@@ -38,7 +39,5 @@ export function strengthened(own: Pin | undefined, asked: Pin, how: UploadMerge)
 function mergedMetadata(own: Pin, asked: Pin): Pin['metadata'] {
   const { [PARTS_UNTIL]: _outdated, ...kept } = own.metadata
   const merged = { ...asked.metadata, ...kept }
-  const entries = Object.entries(merged)
-  const characters = entries.reduce((sum, [key, value]) => sum + key.length + value.length, 0)
-  return entries.length <= pinLimits.metadataEntries && characters <= pinLimits.metadataCharacters ? merged : kept
+  return isWithinLimits(merged) ? merged : kept
 }
