@@ -230,7 +230,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
         lines: () => listOf(),
         [Symbol.asyncDispose]: async () => undefined
       }),
-      extra: async () => ({ version: 1, tokens: [] }),
+      extra: async (kind) => (kind === 'services' ? { version: 1, nodes: [] } : { version: 1, tokens: [] }),
       series: () => listOf()
     } as Partial<ClusterPeer['backup']> as ClusterPeer['backup'],
     ...overrides
