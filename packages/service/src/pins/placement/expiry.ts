@@ -14,7 +14,7 @@ import type { Raft } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import type { OpResult } from '../../state/log/ops.ts'
-import { idIn, isOfOwner, OPERATORS, ownerClaimant } from '../../state/pins/claims.ts'
+import { idIn, isOfOwner, isSpareAttempt, OPERATORS, ownerClaimant } from '../../state/pins/claims.ts'
 import { SHARD_OF } from '../../state/pins/marks.ts'
 import { isPart } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -230,6 +230,7 @@ export class Expiry extends LoopWorker {
   async #ended(claims: readonly Claim[], nowMs: number, needs: ShardNeeds | undefined): Promise<EndedClaim[]> {
     const ended: EndedClaim[] = []
     for (const claim of claims) {
+      if (claim.pin.protected === true && !isOfOwner(claim) && !isSpareAttempt(claim, claims)) continue
       const reason = await this.#reasonToEnd(claim, nowMs, needs)
       if (reason !== undefined) ended.push({ ...claim, reason })
     }
@@ -241,7 +242,6 @@ export class Expiry extends LoopWorker {
     nowMs: number,
     needs: ShardNeeds | undefined
   ): Promise<string | undefined> {
-    if (pin.protected === true && !isOfOwner({ claimant })) return undefined
     // A claim that a mirror has made is removed only when the source datacenter removes its pin. The claim's own expiry
     // may be outdated, because the source may have protected the pin or extended its expiry since the mirror last
     // copied it.

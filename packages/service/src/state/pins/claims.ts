@@ -96,6 +96,10 @@ export const attemptClaimant = (id: string): Claimant => `upload:${id}`
 
 export const isAttempt = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('upload:')
 
+/** Whether this is the claim of a waiting request beside a lasting claim. It can end even if the pin is protected. */
+export const isSpareAttempt = (claim: Pick<Claim, 'claimant'>, all: readonly Claim[]): boolean =>
+  isAttempt(claim) && !all.every(isAttempt)
+
 /** Returns the pin as it would be without the requests that still wait for its content. */
 export const withoutAttempts = (claimed: ClaimedPin | undefined): ClaimedPin | undefined =>
   claimed?.claims.some(isAttempt) ? withOnly(claimed, (claim) => !isAttempt(claim)) : claimed

@@ -36,6 +36,7 @@ import {
   isOfOperators,
   isOfOwner,
   isOfTree,
+  isSpareAttempt,
   isSuperseded,
   OPERATORS,
   onlyOwnersHave,
@@ -427,7 +428,7 @@ export class PinWrites {
       const record = usesClaims(step, before) ? encodePin(own) : before.value
       if (Buffer.compare(record, command.record) !== 0) return failed('PIN_CHANGED', 'it has changed')
     }
-    if (before.pin.protected === true && !isSuperseded({ claimant }))
+    if (before.pin.protected === true && !isSuperseded({ claimant }) && !isSpareAttempt({ claimant }, before.claims))
       return failed('PIN_PROTECTED', 'it is protected. Remove the protection first: quorate-ctl pin unprotect')
     const [needing] = isTotal ? before.claims.flatMap((claim) => idIn(claim.claimant, 'root') ?? []) : []
     if (needing !== undefined) return failed('PIN_NEEDED', `${needing} needs it. Unpin that instead`)

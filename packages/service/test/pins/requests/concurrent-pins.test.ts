@@ -80,6 +80,13 @@ describe('the claim of a waiting request', () => {
     assert.deepEqual(await pins.get(A), before)
   })
 
+  it('ends although the pin is protected, if another claim keeps that pin', async (t) => {
+    const { pins, stored } = await open(t)
+    await add(pins, { mode: 'direct', protected: true })
+    await (await begin(pins))[Symbol.asyncDispose]()
+    assert.deepEqual([await stored(A), (await pins.get(A))?.protected], [['operators'], true])
+  })
+
   it('leaves a pin that was made meanwhile', async (t) => {
     const { pins, consensus, stored } = await open(t)
     const onlyNew = () => consensus.logNewPin(pinOf(A))

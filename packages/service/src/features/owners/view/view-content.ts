@@ -183,8 +183,6 @@ interface MeasuredRoot {
 /** Error codes that prove that a claim was not committed. After any other error, it may have been committed. */
 const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad-request'])
 
-/** The options of the pin of a single block. Like every upload, it publishes its content. */
-
 class MissingBlockError extends InvalidPinError {}
 
 class OwnerUpload implements UploadHandler {
