@@ -22,6 +22,8 @@ const ROOT_SEARCH_MS = 60_000
 const FAILURE_MS = 10_000
 /** The pause between two counts of the blocks is this many times as long as the last count took. */
 const PAUSE_PER_COUNT = 10
+/** A small block may link to a large dataset, which `block put` must not read. */
+const SMALL_DAG_BLOCKS = 64
 
 /**
  * Waits until a member or the IPFS network has the first block of some content, for at most `ROOT_SEARCH_MS`. A request
@@ -82,15 +84,15 @@ export async function awaitCopies(
 }
 
 /**
- * Waits for the copies of a block that has just been pinned, and of its DAG if the members have all of it. Otherwise
- * the pin cannot complete yet, because the caller sends the blocks below it later. The holders then fetch the block
- * alone, under the CID that names its bytes as a raw block. Their pin protects it from then on.
+ * Waits for the copies of a block that has just been pinned, and of its DAG if it is small and the members have
+ * all of it. Otherwise the caller may send the blocks below it later, so that the pin cannot complete yet. The holders
+ * then fetch the block alone, under the CID that names its bytes as a raw block. Their pin protects it from then on.
  */
 export async function awaitBlockCopies(parts: CommandParts, pin: Pin, call: WaitingCall): Promise<void> {
   const { peer } = parts
   const { cid, replicationFactorMin, replicationFactorMax, allocations: userAllocations } = pin
   const { code, multihash } = parseCid(cid)
-  if (code === RAW || (await isComplete(peer, cid, call))) return await awaitCopies(parts, cid, call)
+  if (code === RAW || (await isComplete(peer, cid, call, SMALL_DAG_BLOCKS))) return await awaitCopies(parts, cid, call)
   const raw = CID.createV1(RAW, multihash).toString()
   const copies = { replicationFactorMin, replicationFactorMax, userAllocations }
   const options = { ...defaultPinOptions, ...copies, private: pin.private === true }
@@ -98,9 +100,16 @@ export async function awaitBlockCopies(parts: CommandParts, pin: Pin, call: Wait
   if (attempt !== undefined) await awaitCopies(parts, raw, call)
 }
 
-async function isComplete(peer: ClusterPeer, cid: CidString, call: WaitingCall): Promise<boolean> {
+/** Whether the members have every block of a DAG. It is false for a DAG of more than `maxBlocks`. */
+async function isComplete(
+  peer: ClusterPeer,
+  cid: CidString,
+  call: WaitingCall,
+  maxBlocks = Infinity
+): Promise<boolean> {
+  let count = 0
   for await (const { isAbsent } of walkMembers(peer, [parseCid(cid)], call, { readsAll: true })) {
-    if (isAbsent) return false
+    if (isAbsent || ++count > maxBlocks) return false
     call.allowance?.advance?.()
   }
   return true

@@ -151,7 +151,7 @@ describe("the proxy's commands for pins", () => {
     assert.equal(copiesOf.mock.callCount(), 3)
   })
 
-  it('waits for the copies of a pinned block, and of its DAG if that is complete', async (t) => {
+  it('waits for the copies of a pinned block, and of its DAG if that is small and complete', async (t) => {
     const putBlocks = async () => ({ release: () => undefined })
     const attempt = async () => new AsyncDisposableStack()
     const parts = { peer: { ...peer, pins: { ...peer.pins, attempt } }, connector: { putBlocks } as never }
@@ -160,10 +160,15 @@ describe("the proxy's commands for pins", () => {
     t.mock.method(parts.peer, 'copiesOf', async (cid: string) => ({
       type: asked.push(cid) % 2 ? 'waiting' : 'reached'
     }))
-    for (const cid of [leaf, root, broken])
+    const leaves = await Promise.all(Array.from({ length: 64 }, (_, at) => put(RAW, Buffer.of(at))))
+    const large = await folder(Object.fromEntries(leaves.map((cid, at) => [`a${at + 10}`, cid])))
+    for (const cid of [leaf, root, broken, large])
       await storeBlock(parts, { cid, bytes: blocks.get(String(cid))! }, true, t.signal)
-    const alone = CID.createV1(RAW, broken.multihash)
-    assert.deepEqual(asked, [leaf, leaf, root, root, alone, alone].map(String))
+    const alone = [broken, large].map(({ multihash }) => CID.createV1(RAW, multihash))
+    assert.deepEqual(
+      asked,
+      [leaf, root, ...alone].flatMap((cid) => [`${cid}`, `${cid}`])
+    )
   })
 
   it('verifies pins by their blocks', async () => {
