@@ -177,9 +177,9 @@ describe('backups on a schedule', () => {
 
   it('forget a server that is removed while it is down, as gossip does', async () => {
     await first.client.pin(ABSENT)
+    assert.match((await plain.ctl('peers', 'rm', second.name)).stderr, new RegExp(`a copy of 1 pin: ${ABSENT}`))
     const { code, stderr } = await plain.ctl('peers', 'rm', '--allow-loss', second.name)
     assert.equal(code, 0, stderr)
-    assert.match(stderr, new RegExp(`a copy of 1 pin: ${ABSENT}`))
     for (const daemon of [plain, first])
       await until(
         `${daemon.name} lists two members`,

@@ -148,14 +148,17 @@ export const peerOperations: Operations = {
       for (const { keepers } of world.entries) keepers.delete(peer.daemon.id)
       // A peer that is down cannot give its content away.
       if (!peer.isRunning) await harm(world, peer, world.blocks)
-      const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', '--allow-loss', peer.daemon.id)
+      const remove = (...flags: string[]) => others[0]!.daemon.ctl('peers', 'rm', ...flags, peer.daemon.id)
+      const unforced = await remove()
+      const isForced = !peer.isRunning && unforced.stderr.includes('--allow-loss')
+      const { code, stdout, stderr } = isForced ? await remove('--allow-loss') : unforced
       const members = await world.eventually(() => others[0]!.daemon.client.id())
       if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
         demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
         return true
       }
-      // A warning excuses the loss of kept content, but not that of a pin.
-      if (stderr !== '')
+      // The consent excuses the loss of kept content, but not that of a pin.
+      if (isForced)
         for (const entry of world.entries) if (entry.owed > Math.max(entry.pin.extent, entry.awaiting)) entry.destroy()
       await cluster.forget(peer)
       return true
