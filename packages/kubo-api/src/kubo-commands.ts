@@ -14,6 +14,12 @@ import type { KuboForwarder } from './forward.ts'
 import { awaitBlockCopies } from './pin-waiting.ts'
 import { BLOCK_PUT, DAG_PUT } from './storing.ts'
 
+/**
+ * Kubo reports a block before it stores it with its batch, and drops that batch if a later part is invalid. So the wait
+ * for copies begins only when Kubo has succeeded, or has reported this many further blocks.
+ */
+const MAX_WAITING_PINS = 1024
+
 /** One line of Kubo's response. Each of the commands reports its CID in a different field. */
 interface StoredLine {
   readonly Key?: CidString
@@ -25,6 +31,7 @@ export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands
   const { peer } = parts
   async function* store({ request, signal }: RawCall, isPinned: boolean, isBig: boolean): AsyncGenerator<object> {
     const answer = await accepted(kubo, request, signal)
+    const waiting: Pin[] = []
     for await (const lines of splitLines(answer, maxLineBytes)) {
       for (const text of lines.filter((some) => some.trim() !== '')) {
         const line = JSON.parse(text) as StoredLine
@@ -32,13 +39,15 @@ export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands
         if (cid !== undefined && isPinned && !line.Root?.PinErrorMsg) {
           const pin = await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal, upload: 'keep-name' })
           // No other peer can fetch a block that is too large for the network.
-          if (!isBig) await awaitBlockCopies(parts, pin, { signal })
+          if (!isBig) waiting.push(pin)
+          if (waiting.length > MAX_WAITING_PINS) await awaitBlockCopies(parts, waiting.shift()!, { signal })
         }
         yield line
       }
     }
     const failure = answer.trailers['x-stream-error']
     if (failure !== undefined) throw new IpfsRequestError(failure)
+    for (const pin of waiting) await awaitBlockCopies(parts, pin, { signal })
   }
   return {
     'block/put': command({
