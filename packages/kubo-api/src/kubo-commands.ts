@@ -5,13 +5,13 @@
 
 import type { IncomingMessage } from 'node:http'
 import { orUndefined } from '@quorate/base'
-import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
+import { type CidString, defaultPinOptions, maxLineBytes, type Pin, splitLines } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { type CommandParts, type Commands, command, type RawCall } from './commands.ts'
 import { DAG_IMPORT, importDag, pinsRoots } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
-import { awaitBlockCopies } from './pin-waiting.ts'
+import { awaitBlockCopies, isHeld } from './pin-waiting.ts'
 import { BLOCK_PUT, DAG_PUT } from './storing.ts'
 
 /**
@@ -29,6 +29,11 @@ interface StoredLine {
 
 export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands {
   const { peer } = parts
+  async function awaitStored(pin: Pin, signal: AbortSignal): Promise<void> {
+    if (!(await isHeld(peer, pin.cid, { signal })))
+      throw new IpfsRequestError(`Kubo has reported ${pin.cid}, but not stored it. A later document may be cut off`)
+    await awaitBlockCopies(parts, pin, { signal })
+  }
   async function* store({ request, signal }: RawCall, isPinned: boolean, isBig: boolean): AsyncGenerator<object> {
     const answer = await accepted(kubo, request, signal)
     const waiting: Pin[] = []
@@ -40,14 +45,14 @@ export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands
           const pin = await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal, upload: 'keep-name' })
           // No other peer can fetch a block that is too large for the network.
           if (!isBig) waiting.push(pin)
-          if (waiting.length > MAX_WAITING_PINS) await awaitBlockCopies(parts, waiting.shift()!, { signal })
+          if (waiting.length > MAX_WAITING_PINS) await awaitStored(waiting.shift()!, signal)
         }
         yield line
       }
     }
     const failure = answer.trailers['x-stream-error']
     if (failure !== undefined) throw new IpfsRequestError(failure)
-    for (const pin of waiting) await awaitBlockCopies(parts, pin, { signal })
+    for (const pin of waiting) await awaitStored(pin, signal)
   }
   return {
     'block/put': command({

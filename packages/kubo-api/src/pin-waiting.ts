@@ -25,6 +25,12 @@ const PAUSE_PER_COUNT = 10
 /** A small block may link to a large dataset, which `block put` must not read. */
 const SMALL_DAG_BLOCKS = 64
 
+/** Whether a member has a block. */
+export async function isHeld(peer: ClusterPeer, cid: CidString, { signal }: WaitingCall): Promise<boolean> {
+  const [block] = await Array.fromAsync(peer.blocks.read('walk', [parseCid(cid)], signal))
+  return block?.bytes !== undefined
+}
+
 /**
  * Waits until a member or the IPFS network has the first block of some content, for at most `ROOT_SEARCH_MS`. A request
  * for content that nobody has, which its caller gives up, thus changes nothing in the cluster.
@@ -35,11 +41,7 @@ export async function awaitRoot(
   call: ProxyCall
 ): Promise<void> {
   if (owned !== undefined || builtInBytes(parseCid(cid)) !== undefined) return
-  const isHeld = async (): Promise<boolean> => {
-    const [block] = await Array.fromAsync(peer.blocks.read('walk', [parseCid(cid)], call.signal))
-    return block?.bytes !== undefined
-  }
-  if (await isHeld()) return
+  if (await isHeld(peer, cid, call)) return
   // If the CID is pinned already, its holders are searching for it, and it may be private.
   if ((await peer.pins.claims(cid, { signal: call.signal })).claims.length > 0) return
   const ended = new AbortController()
@@ -49,7 +51,7 @@ export async function awaitRoot(
   // If the search fails, the holders try it, and report their own errors.
   connector.getBlock(cid, { signal }).then(end, end)
   try {
-    while ((await pause(LONGEST_PAUSE_MS, signal)) && !(await isHeld()));
+    while ((await pause(LONGEST_PAUSE_MS, signal)) && !(await isHeld(peer, cid, call)));
   } finally {
     end()
   }

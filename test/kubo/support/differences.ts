@@ -241,8 +241,9 @@ export const DIFFERENCES: readonly Difference[] = [
       const at = call.parts?.findIndex(({ content }) => content === CUT_DOCUMENT) ?? -1
       if (at < 0 || kubo.error !== undefined || optionOf(call, 'input-codec') === 'raw') return undefined
       const pins = await pinsOfFirst(generated, at, context)
-      // Behind the proxy, Kubo drops it too. What it has reported is pinned.
-      return context.usesKubo ? { ...kubo, pins } : refusal('unexpected EOF', pins)
+      if (!context.usesKubo) return refusal('unexpected EOF', pins)
+      // Behind the proxy, Kubo drops it too, together with the earlier ones that it has reported.
+      return pins.length === 0 ? { ...kubo, pins } : refusal('but not stored it', pins)
     }
   },
   {
