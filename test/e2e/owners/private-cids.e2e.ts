@@ -272,10 +272,11 @@ it("keeps an owner's content private until the owner publishes it", async () => 
   await bob.pin(cid, { private: true })
   await expectPublic(cid, false)
 
-  await expectPublic(await add('bob', 'first'.repeat(1000)), true)
+  await expectPublic(await add('bob', 'first'.repeat(1000)), false)
+  await expectPublic(await add('bob', 'first'.repeat(1000), { private: false }), true)
   const put = upload('/api/v0/block/put?pin=true', 'second'.repeat(1000))
   assert.match(await send(sites[0]!.proxy, 'bob', 'POST', { ...put, path: '/api/v0/block/put?pin=true' }), /^200/)
-  await expectPublic(rawCid(Buffer.from('second'.repeat(1000))), true)
+  await expectPublic(rawCid(Buffer.from('second'.repeat(1000))), false)
 })
 
 it('lets an upload URL publish only the bytes that it gets', async () => {
