@@ -106,15 +106,11 @@ describe('the Debian package under systemd', { skip }, () => {
     await night('bad')
     assert.match(await type(`quorate-ctl get --at ${at} /data/report && cat report`), /^good$/m)
     await type('quorate-ctl files public on')
-    await until(
-      'the journal has the warning',
-      async () => {
-        await bed.run('touch /srv/data/.env && systemctl start quorate-sync')
-        return /the tree is public.*: \.env/.test(await type('sudo journalctl -u quorate-sync'))
-      },
-      30_000,
-      3000
+    await assert.rejects(bed.run('touch /srv/data/.env && systemctl start quorate-sync'), /exited with error code/)
+    await until('the journal has the refusal', async () =>
+      /\.env.*--allow-secrets/s.test(await type('sudo journalctl -u quorate-sync'))
     )
+    assert.equal(await type('sudo systemctl reset-failed quorate-sync && quorate-ctl files ls /data'), 'report\n')
     await type('sudo systemctl disable --now quorate-sync.timer')
     await bed.run('rm /etc/quorate-sync.env /etc/systemd/system/quorate-sync.* /var/lib/systemd/timers/*quorate-sync*')
   })
