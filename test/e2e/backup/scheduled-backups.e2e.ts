@@ -177,7 +177,7 @@ describe('backups on a schedule', () => {
 
   it('forget a server that is removed while it is down, as gossip does', async () => {
     await first.client.pin(ABSENT)
-    assert.match((await plain.ctl('peers', 'rm', second.name)).stderr, new RegExp(`a copy of 1 pin: ${ABSENT}`))
+    assert.match((await plain.ctl('peers', 'rm', second.name)).stdout, new RegExp(`a copy of 1 pin: ${ABSENT}`))
     const { code, stderr } = await plain.ctl('peers', 'rm', '--allow-loss', second.name)
     assert.equal(code, 0, stderr)
     for (const daemon of [plain, first])

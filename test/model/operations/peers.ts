@@ -150,7 +150,7 @@ export const peerOperations: Operations = {
       if (!peer.isRunning) await harm(world, peer, world.blocks)
       const remove = (...flags: string[]) => others[0]!.daemon.ctl('peers', 'rm', ...flags, peer.daemon.id)
       const unforced = await remove()
-      const isForced = !peer.isRunning && unforced.stderr.includes('--allow-loss')
+      const isForced = !peer.isRunning && unforced.stdout.includes('--allow-loss')
       const { code, stdout, stderr } = isForced ? await remove('--allow-loss') : unforced
       const members = await world.eventually(() => others[0]!.daemon.client.id())
       if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
