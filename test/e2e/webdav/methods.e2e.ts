@@ -54,7 +54,7 @@ const treeOf = (owner: string) => createClient({ baseUrl: peers[0]!.api, owner }
 
 it('needs a token although the API is open, and gives each token its tree and its role', async () => {
   for (const as of ['', 'wrong', `${tokens.ann!.slice(0, -4)}AAAA`])
-    for (const method of ['OPTIONS', 'PROPFIND', 'PUT', 'POST']) {
+    for (const method of [...(as === '' ? [] : ['OPTIONS']), 'PROPFIND', 'PUT', 'POST']) {
       const { status, headers } = await send(method, '/dav/', { as })
       assert.deepEqual([status, headers['www-authenticate']], [401, 'Basic realm="Quorate WebDAV", charset="UTF-8"'])
     }
@@ -74,6 +74,14 @@ it('needs a token although the API is open, and gives each token its tree and it
   assert.equal(await statusOf('PUT', '/dav/who?dc=other'), 400)
   assert.equal(await statusOf('PROPFIND', '/pins'), 403)
   assert.equal(await statusOf('GET', '/files/stat?path=/who'), 200)
+})
+
+it('answers OPTIONS without a token, in the same way for every path', async () => {
+  const answers = await Array.fromAsync(['/dav', '/dav/who', '/dav/missing/file'], async (path) => {
+    const { status, headers, text } = await send('OPTIONS', path, { as: '' })
+    return { status, text, dav: headers.dav, names: Object.keys(headers) }
+  })
+  for (const answer of answers) assert.deepEqual(answer, { ...answers[0], status: 200, text: '', dav: '1, 2, 3' })
 })
 
 it('lets only one of two editors at different peers win, also if both have passed the first check', async () => {
@@ -119,6 +127,44 @@ it('stores times, and serves ranges without a type that a browser would run', as
   assert.deepEqual([head['last-modified'], head['content-length']], [date, '10'])
   await treeOf('ann').write('/timeless', 'a', { create: true })
   assert.equal((await send('HEAD', '/dav/timeless')).headers['last-modified'], 'Sat, 01 Jan 2000 00:00:00 GMT')
+})
+
+it('trusts no condition with a date for an entry without a time', async () => {
+  await treeOf('ann').write('/undated', 'abc', { create: true })
+  for (const date of ['Sat, 01 Jan 2000 00:00:00 GMT', 'Wed, 01 Jan 2020 10:00:00 GMT']) {
+    for (const method of ['PUT', 'DELETE'])
+      assert.equal(await statusOf(method, '/dav/undated', { headers: { 'If-Unmodified-Since': date } }), 412)
+    for (const headers of [{ 'If-Modified-Since': date }, { 'If-Range': date, Range: 'bytes=1-' }])
+      assert.equal((await send('GET', '/dav/undated', { headers })).text, 'abc')
+  }
+})
+
+it('does not show a symbolic link as a file', async () => {
+  const link = { path: 'link', type: 'symlink', content: 'target' } as const
+  await Array.fromAsync(treeOf('ann').add('/links/', [link], { noPin: true, parents: true }))
+  const { text } = await send('PROPFIND', '/dav/links', { headers: { Depth: '1' } })
+  assert.deepEqual(text.match(/(?<=<D:href>)[^<]*/g), ['/dav/links/'])
+  for (const method of ['GET', 'HEAD', 'PROPFIND']) assert.equal(await statusOf(method, '/dav/links/link'), 404)
+  assert.equal(await statusOf('PUT', '/dav/links/link', { body: 'a' }), 409)
+})
+
+it('refuses a file that is longer than the quota before its body', { timeout: 20_000 }, async () => {
+  for (const name of ['Content-Length', 'X-Expected-Entity-Length']) {
+    const { sent, answer } = begin('PUT', '/dav/huge', { headers: { [name]: QUOTA + 1 } })
+    sent.flushHeaders()
+    assert.equal((await answer).status, 507)
+    sent.destroy()
+  }
+})
+
+it('serves the longest path, and lets no move or copy make it longer', async () => {
+  for (const path of [`/${'n'.repeat(4095)}`, `/links/${'n'.repeat(4089)}`]) {
+    assert.equal(await statusOf('PUT', `/dav${path}`, { body: 'long' }), 201)
+    assert.equal((await send('GET', `/dav${path}`)).text, 'long')
+    assert.equal((await treeOf('ann').stat(path)).size, 4)
+  }
+  for (const method of ['MOVE', 'COPY'])
+    assert.equal(await statusOf(method, '/dav/links', { headers: { Destination: '/dav/longer' } }), 413)
 })
 
 it('replaces a file that fills most of the quota, and does not store the same chunks again', async () => {

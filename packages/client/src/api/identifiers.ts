@@ -30,7 +30,8 @@ import type { CidString, MultiaddrString, PeerIdString } from './types.ts'
 export const maxCidLength = 1024
 const maxPeerIdLength = 128
 const maxMultiaddrLength = 2048
-const maxPathLength = 4096
+/** The longest path of a tree, with room for its namespace and root. */
+const maxPathLength = 4096 + 256
 
 type Decode = (text: string) => Uint8Array
 

@@ -21,6 +21,7 @@ import {
   unpackCid
 } from '../dag/cids.ts'
 import { UnixFsBlock } from '../dag/unixfs-block.ts'
+import { IpfsRequestError } from '../errors.ts'
 import type { NamedNode } from '../import/dag-pb.ts'
 import type { CidString, FileStat } from '../types.ts'
 import { type CidOptions, TreeEditError } from './edits.ts'
@@ -71,6 +72,12 @@ export const textOf = ({ packedCid }: Link): CidString => cidText(unpackCid(pack
 
 export const malformed = (link: Link, problem: string, cause?: unknown): TreeEditError =>
   new TreeEditError('malformed', `${textOf(link)} is not valid UnixFS: ${problem}`, { cause })
+
+export const isDenied = (error: unknown): boolean => error instanceof IpfsRequestError && error.code === 'denied'
+
+/** Whether a block could not be opened because it is denied, or is not valid UnixFS. */
+export const isOpaque = (error: unknown): boolean =>
+  isDenied(error) || (error instanceof TreeEditError && error.code === 'malformed')
 
 export function cidOf(bytes: Uint8Array, { version, hash }: CidFormat, codec = DAG_PB): CID {
   return CID.create(codec === DAG_PB ? version : 1, codec, Digest.create(hash.code, hash.digest(bytes)))

@@ -4,9 +4,10 @@ import { bytesOfName, nameOfBytes } from '@quorate/base/byte-names'
 import { TreeEditError } from './edits.ts'
 
 /** The limit for a whole path, and so also for one name. */
-const MAX_PATH_BYTES = 4096
+export const MAX_PATH_BYTES = 4096
 /** A path may have one level for this many bytes of its limit. By default that gives 256 levels, as in an upload. */
 const BYTES_PER_LEVEL = 16
+export const MAX_LEVELS = MAX_PATH_BYTES / BYTES_PER_LEVEL
 
 /**
  * Returns the names of an absolute path, after resolving `.` and `..`. The parent of the root is the root.

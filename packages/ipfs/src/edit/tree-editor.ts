@@ -7,9 +7,18 @@
 
 import type { IpfsBlock } from '../connector.ts'
 import { packCid, parseCid, RAW, unpackCid } from '../dag/cids.ts'
-import { IpfsRequestError } from '../errors.ts'
 import type { CidString, FileStat } from '../types.ts'
-import { type CidFormat, EditBlocks, formatOf, goModeOf, type Link, textOf, VERSION_0 } from './edit-blocks.ts'
+import {
+  type CidFormat,
+  EditBlocks,
+  formatOf,
+  goModeOf,
+  isDenied,
+  isOpaque,
+  type Link,
+  textOf,
+  VERSION_0
+} from './edit-blocks.ts'
 import {
   EMPTY_FOLDER,
   type RemovedEntry,
@@ -20,6 +29,7 @@ import {
 } from './edits.ts'
 import { checkOffset, emptyFile, FileEditor, type FileNode, hasRawLeaves, sizeOf } from './file-edits.ts'
 import { Folder, type FolderContext, linkOf, type Slot } from './folder.ts'
+import { refuseLongPaths } from './inner-paths.ts'
 import { joinPath, splitPath } from './paths.ts'
 import { Pruner } from './pruner.ts'
 import { type Replaced, replacedEntries } from './replaced-entries.ts'
@@ -226,7 +236,13 @@ export class TreeEditor {
       if (linkOf(old.target).packedCid === link.packedCid) return
       this.#report(names, old)
     }
+    await this.#checkInnerPaths(link, names, edit.op === 'cp' ? from : undefined)
     await this.#set(names, link)
+  }
+
+  /** An editor with a limit of its own holds removed files, which must be saved whatever their paths are. */
+  async #checkInnerPaths(link: Link, to: Names, from: Names | undefined): Promise<void> {
+    if (this.#init.maxPathBytes === undefined) await refuseLongPaths(this.#context.blocks, link, to, from)
   }
 
   async #move(edit: EditOf<'mv'>, path: Names): Promise<void> {
@@ -248,6 +264,7 @@ export class TreeEditor {
       throw new TreeEditError('invalid', `${joinPath(from)} cannot be moved into itself`)
     }
     if (old !== undefined && linkOf(old.target).packedCid !== link.packedCid) this.#report(names, old)
+    await this.#checkInnerPaths(link, names, from)
     await this.#set(names, link)
     await this.#set(from, undefined)
   }
@@ -391,13 +408,11 @@ export class TreeEditor {
     try {
       return (await this.#open(slot)) !== undefined
     } catch (error) {
-      if (isDenied(error) || (error instanceof TreeEditError && error.code === 'malformed')) return false
+      if (isOpaque(error)) return false
       throw error
     }
   }
 }
-
-const isDenied = (error: unknown): boolean => error instanceof IpfsRequestError && error.code === 'denied'
 
 const notFound = (names: Names) => new TreeEditError('not-found', `${joinPath(names)}: file does not exist`)
 const exists = (names: Names) => new TreeEditError('exists', `${joinPath(names)}: file already exists`)

@@ -126,7 +126,9 @@ export function createRestApi(parts: RestApiComponents, config: RestApiSection, 
     ruleFor: ruleOfRoute,
     isForAnyOrigin: isUploadUrl,
     takesBytePaths: isWebdav,
-    tokenRealmOf: (request: FastifyRequest) => (isWebdav(request.raw.url) ? WEBDAV_REALM : undefined),
+    // Office programs send OPTIONS before they have credentials. Its answer is the same for every path and tree.
+    tokenRealmOf: ({ raw, method, headers }: FastifyRequest) =>
+      isWebdav(raw.url) && (method !== 'OPTIONS' || headers.authorization !== undefined) ? WEBDAV_REALM : undefined,
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, config)
   }

@@ -135,8 +135,8 @@ async function* pagesOf(content: OpenContent): AsyncGenerator<readonly ContentEn
     const { entries, next } = await listingOf(counted, { path: '', after, limit: PAGE_ENTRIES })
     const unread = entries.find(({ errorCode }) => errorCode !== undefined && errorCode !== 'content-denied')
     if (unread) throw new ApiError(unread.errorCode as ErrorCode, `cannot read ${shown(unread.name)}: ${unread.error}`)
-    // No URL can name these entries, and a client might follow such a name out of the folder.
-    yield entries.filter(({ name }) => !/^\.{0,2}$|[/\0]/.test(name))
+    // WebDAV has no symbolic links. No URL can have the other names, and a client might follow one out of the folder.
+    yield entries.filter(({ name, type }) => type !== 'symlink' && !/^\.{0,2}$|[/\0]/.test(name))
     hold(-heldBytes)
     after = next
   } while (after !== undefined)

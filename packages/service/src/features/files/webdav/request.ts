@@ -43,9 +43,9 @@ export interface Target {
 export const refusal = (status: number, message: string): ApiError =>
   new ApiError(status === 403 ? 'forbidden' : 'bad-request', message, { status })
 export const etagOf = ({ cid }: ContentEntry): string => `"${cid}"`
-export const secondsOf = ({ mtime = NO_TIME }: ContentEntry): number =>
-  mtime >= -2_208_988_800 && mtime <= LAST_SECOND ? mtime : NO_TIME
-export const dateOf = (entry: ContentEntry): string => new Date(1000 * secondsOf(entry)).toUTCString()
+const secondsOf = ({ mtime }: ContentEntry): number | undefined =>
+  mtime !== undefined && mtime >= -2_208_988_800 && mtime <= LAST_SECOND ? mtime : undefined
+export const dateOf = (entry: ContentEntry): string => new Date(1000 * (secondsOf(entry) ?? NO_TIME)).toUTCString()
 export const childOf = ({ children }: Xml, name: string): Xml | undefined =>
   children.find((child) => child.namespace === 'DAV:' && child.name === name)
 
@@ -125,6 +125,8 @@ export class DavRequest {
   async existing(): Promise<Found> {
     const found = await this.find()
     if (found === undefined) throw new ApiError('content-not-found', `${this.path} does not exist in the tree`)
+    if (found.type === 'symlink')
+      throw new ApiError('content-not-found', `${this.path} is a symbolic link, which WebDAV cannot show`)
     return found
   }
 
@@ -165,7 +167,9 @@ export class DavRequest {
     const since = match === undefined ? Date.parse(this.header('if-unmodified-since') ?? '') : Number.NaN
     const isReading = this.raw.method === 'GET' || this.raw.method === 'HEAD'
     if (match !== undefined && !matches(match, found)) throw failed('If-Match', this.path)
-    if (found !== undefined && 1000 * secondsOf(found) > since) throw failed('If-Unmodified-Since', this.path)
+    // An entry without a time may have changed at any moment.
+    if (found !== undefined && 1000 * (secondsOf(found) ?? Number.POSITIVE_INFINITY) > since)
+      throw failed('If-Unmodified-Since', this.path)
     if (!isReading && this.isKnown(found)) throw failed('If-None-Match', this.path)
     const guarded = new Set((match ?? noneMatch) !== undefined || !Number.isNaN(since) ? [this.path] : [])
 

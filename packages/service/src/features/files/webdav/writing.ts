@@ -1,7 +1,7 @@
 /** The methods PUT, DELETE, MKCOL, COPY and MOVE. Each is one change of the tree. */
 
 import { errorMessage } from '@quorate/base'
-import { ApiError, BadRequestError } from '@quorate/client/api'
+import { ApiError, BadRequestError, errorCodes } from '@quorate/client/api'
 import { confirmAdmitted } from '@quorate/http'
 import { type TreeEdit, TreeEditError, type TreeTime } from '@quorate/ipfs'
 import { clusterClock } from '@quorate/rules'
@@ -32,6 +32,17 @@ const dropLocks = (request: DavRequest, path: string): Promise<unknown> =>
     ? Promise.resolve()
     : request.locks({ op: 'drop', path: encodePath(path) }).catch(() => undefined)
 
+/** Refuses a file that is longer than the whole quota before its body is read, unless it replaces one as long. */
+async function refuseOversized(request: DavRequest, replacedBytes: number): Promise<void> {
+  const { sender, parts, signal } = request
+  const length = Number(request.header('content-length') ?? request.header('x-expected-entity-length'))
+  if (sender?.owner === undefined || !(length > replacedBytes)) return
+  const { quotaBytes } = await parts.owners.get(sender.owner, { signal })
+  if (quotaBytes === 0 || length <= quotaBytes) return
+  const sizes = `has a quota of ${quotaBytes} bytes, and this file has ${length}`
+  throw new ApiError('over-quota', `${errorCodes['over-quota'].message}: the owner ${sender.owner} ${sizes}`)
+}
+
 export async function put(request: DavRequest): Promise<void> {
   const { path, raw, files, sender, signal } = request
   for (const name of ['Content-Range', 'OC-Chunked'])
@@ -43,10 +54,12 @@ export async function put(request: DavRequest): Promise<void> {
   const mtime = askedTime === undefined ? timeNow() : parseSeconds(askedTime, 'the header X-OC-Mtime')
   const found = await request.find()
   if (found?.type === 'directory') throw notAllowed(request, `${path} is a folder`)
+  if (found?.type === 'symlink') throw refusal(409, `${path} is a symbolic link, which WebDAV cannot write to`)
   if (found === undefined) await request.requireParent()
   const targets = [{ path, isWhole: found === undefined }]
   const cids = await request.check(new Map([[path, found]]), targets)
   const checkedMs = performance.now()
+  await refuseOversized(request, found?.size ?? 0)
   let length = 0
 
   async function* content(): AsyncGenerator<Uint8Array> {
