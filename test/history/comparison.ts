@@ -32,6 +32,7 @@ function lowLimits(seed: number): Partial<typeof historyLimits> {
     judgedFiles: 1,
     memoryBytes: { operators: 400 + random.below(3000), owner: 0 },
     stepBytes: 1 + random.below(200),
+    restoreBytes: 1 + random.below(1000),
     recordedFiles: random.below(3),
     purgedEntries: 2 + random.below(8),
     namedPlaces: 1,
@@ -115,6 +116,15 @@ export class Comparison {
         return true
       case 'restore':
         return await this.#restore(path, other, more[1] ?? '')
+      case 'undo': {
+        // The time is that of a version, so that it divides the past.
+        const times = reference.past.map(({ atMs }) => atMs).sort()
+        const sinceMs = other === 'all' ? undefined : (times[Number(other) % times.length] ?? 1)
+        const isForced = more[1] === 'force'
+        if (sinceMs !== undefined || reference.isScattered(path, reference.newestOf(path), isForced))
+          return await this.#restoreFolder(path, sinceMs, isForced)
+        return (isForced || present === undefined) && (await this.#restore(path, 'newest', '', isForced))
+      }
       case 'purge': {
         this.purged = await product.files.purge(path)
         const purge = reference.purge(path)
@@ -175,21 +185,40 @@ export class Comparison {
   }
 
   /** Restores the newest version of a path, or the row with a number from the list of that path. */
-  async #restore(top: string, which: string, elsewhere: string): Promise<boolean> {
+  async #restore(top: string, which: string, elsewhere: string, overwrite = true): Promise<boolean> {
     const { product, reference } = this
     const row = which === 'newest' ? undefined : await this.list(top).then((rows) => rows[Number(which) % rows.length])
     const [path, saved] = row === undefined ? [top, reference.newestOf(top)] : [row.path, sourceOf(reference, row)]
     const to = elsewhere || path
+    if (row === undefined && to === path && reference.isScattered(path, saved, overwrite))
+      return await this.#restoreFolder(path, undefined, overwrite)
     const node = saved && inside(saved, path)
     if (!this.#canPut(to) || (to === '/' && !isFolder(node)) || filesOf(node, '/').length > 8) return false
-    const options = { to, overwrite: true, removedAtMs: row?.removedAtMs }
+    const options = { to, overwrite, removedAtMs: row?.removedAtMs }
     const restored = await product.files.restore(path, options).then(
-      ({ cid }) => product.nodeOf(cid),
+      ({ restored }) => product.nodeOf(restored.cid),
       (error) => (error.code === 'not-found' ? undefined : Promise.reject(error))
     )
     demand(isSame(restored, node), 'wrong-restore', () => `${path} gives ${textOf(restored)}, not ${textOf(node)}`)
     if (saved !== undefined) reference.restore(saved, path, to)
     return saved !== undefined
+  }
+
+  async #restoreFolder(top: string, sinceMs: number | undefined, overwrite: boolean): Promise<boolean> {
+    const { product, reference } = this
+    if (!this.#canPut(top)) return false
+    const isRewind = overwrite && sinceMs !== undefined
+    const { puts, skipped } = reference.planRestore(top, sinceMs ?? 0, isRewind)
+    const answer = await product.files.restore(top, { sinceMs, overwrite }).catch(({ code }) => String(code))
+    if (answer === 'too-large' && this.#isLow) return false
+    const isRefused = puts.length === 0 || (overwrite && !isRewind && skipped.length > 0)
+    const expected = isRefused ? (skipped.length > 0 ? 'exists' : 'not-found') : `skips ${skipped.sort()}`
+    const found = typeof answer === 'string' ? answer : `skips ${answer.entries?.skipped.toSorted()}`
+    demand(found === expected, 'wrong-restore', () => `${top} gives "${found}", not "${expected}"`)
+    if (isRefused) return false
+    const left = new Set(product.past().map(nameOf))
+    reference.restoreAll(puts, (saved) => !left.has(nameOf(saved)))
+    return true
   }
 
   async #rollBack(stopped: Older, wantsDrop: boolean): Promise<true> {

@@ -16,7 +16,7 @@ it('does what the reference does in 150 sequences', async () => {
     assert.equal(failure?.message, undefined, `npm run test:history -- --seed ${seed} --minutes 0`)
     for (const step of steps) kinds.add(step.split(' ')[0]!)
   }
-  assert.equal(kinds.size, 16, `only these steps have applied: ${[...kinds]}`)
+  assert.equal(kinds.size, 17, `only these steps have applied: ${[...kinds]}`)
 })
 
 /** Runs a script beside the reference, and returns what a user would see afterwards. */
@@ -29,6 +29,7 @@ async function after(script: string) {
   const rows = await Array.fromAsync(product.files.removed('/'), ({ path }) => path)
   const [leftOut, doubtful] = [plan?.leftOut, plan?.doubtful].map((list) => list?.map(({ path }) => path))
   return {
+    product,
     tree: textOf(product.nodeOf(product.current.root)),
     saved: saved.sort(),
     rows: rows.sort(),
@@ -101,6 +102,41 @@ describe('a rollback', () => {
     const { saved } = await after('sync /d /a=x /b=y; sync /d /a=- /b=z; stop; purge /d/a; mkdir /m; rollback keep')
     assert.deepEqual(saved, ['/d {b: "y"}', '/d {b: "y"}', '/d {b: "z"}'])
   })
+})
+
+describe('the restore of a folder', () => {
+  const emptied = 'write /d/a x; write /d/s/b y; write /d/c z; write /d/c w; rm /d/a; rm /d/s/b; rm /d/s'
+  const cases: Record<string, [script: string, tree: string, rows: string[]]> = {
+    'adds the removed files, and overwrites none': ['undo /d all', '{a: "x", c: "w", s: {b: "y"}}', ['/d/c']],
+    'brings back a folder that is gone': ['rm /d/c; rm /d; undo /d all', '{a: "x", c: "w", s: {b: "y"}}', ['/d/c']],
+    'leaves out earlier removals': ['undo /d 2', '{c: "w", s: {b: "y"}}', ['/d/a', '/d/c']],
+    'undoes overwrites if it is forced': ['undo /d 0 force', '{a: "x", c: "z", s: {b: "y"}}', ['/d/c', '/d/c']],
+    'takes a folder that was deleted at once as it was': ['rm /d; undo /d all', '{c: "w"}', ['/d/a', '/d/c', '/d/s/b']]
+  }
+  for (const [name, [script, tree, rows]] of Object.entries(cases))
+    it(name, async () => {
+      const found = await after(`${emptied}; ${script}`)
+      assert.deepEqual([found.tree, found.rows], [`{d: ${tree}}`, rows])
+    })
+
+  it('does not go on to later versions if it is repeated', async () => {
+    const { product } = await after('write /d/a x; write /d/a y; write /d/a z; rm /d/a; undo /d 0 force')
+    await assert.rejects(product.files.restore('/d', { sinceMs: 1, overwrite: true }), { code: 'not-found' })
+  })
+})
+
+it('finds removed files by their names, also inside deleted folders', async () => {
+  const script = 'write /d/s/Tax x; write /d/b y; rm /d; write /tax z; rm /tax; sync /m /tax=x /k/tax=y; sync /m /tax=-'
+  const { product } = await after(script)
+  const find = (search: string) => Array.fromAsync(product.files.removed('/', { search }))
+  const rows = await find('tax')
+  assert.deepEqual(rows.map(({ path }) => path).sort(), ['/d/s/Tax', '/m/tax', '/tax'])
+  assert.deepEqual(
+    (await find('d/s')).map(({ path }) => path),
+    ['/d/s']
+  )
+  for (const { path, cid, removedAtMs } of rows)
+    assert.equal((await product.files.restore(path, { removedAtMs })).restored.cid, cid)
 })
 
 describe('a purge', () => {

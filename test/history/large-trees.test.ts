@@ -204,3 +204,22 @@ it('lists, purges and rolls back a folder with billions of paths', async (t) => 
   assert.deepEqual((await list('/')).paths, ['/m'])
   assert.equal((await rollBack()).isUnrecorded, true)
 })
+
+it('restores a thousand files in one change without reading them, and refuses more than it can compare', async (t) => {
+  const { product, put, edit, list } = open(t)
+  const paths = range(1000).map((at) => `/d/photo-${at}.jpg`)
+  await edit(...paths.map((path) => put(path)))
+  const { root } = product.current
+  await edit(...paths.map((path): TreeEdit => ({ op: 'rm', path })))
+  const limit = t.mock.property(historyLimits, 'memoryBytes', { operators: 100_000, owner: 0 })
+  await assert.rejects(product.files.restore('/d', {}), {
+    code: 'too-large',
+    message: /the limit is about 4\d\d paths/
+  })
+  limit.mock.restore()
+  for (const path of paths) product.blocks.delete(product.leaf(path).cid)
+  const { revision } = await product.files.version()
+  const { entries } = await product.files.restore('/d', {})
+  assert.deepEqual([entries?.restoredCount, (await list('/')).rows], [paths.length, []])
+  assert.deepEqual(await product.files.version(), { root, revision: revision + 1 })
+})

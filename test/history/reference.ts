@@ -14,6 +14,7 @@ import {
   join,
   lacks,
   type Node,
+  nodesOf,
   relative,
   withNode,
   without
@@ -159,6 +160,44 @@ export class Reference {
     this.replace(to, isTaken ? saved.node : copyOf(inside(saved, path)!))
   }
 
+  /** Whether a plain restore of a path brings back its entries one by one, and not the version `newest`. */
+  isScattered(path: string, newest: Saved | undefined, isForced: boolean): boolean {
+    const node = newest && inside(newest, path)
+    if (newest === undefined || (!isForced && isFolder(at(this.tree, path)))) return true
+    if (!isFolder(node) || (isForced && node.size > 0)) return false
+    const below = this.past.filter((one) => !one.isResult && one.path !== path && isWithin(one.path, path))
+    return below.some(({ atMs }) => node.size === 0 || atMs > newest.atMs + Number(newest.isResult))
+  }
+
+  /**
+   * Returns what the restore of a folder puts into the tree, and what it skips. Each path gets its newest version, or
+   * with `isRewind` its first one since the time.
+   */
+  planRestore(top: string, sinceMs: number, isRewind: boolean): { puts: [string, Node][]; skipped: string[] } {
+    const versions = this.past
+      .filter(({ isResult, atMs }) => !isResult && atMs >= sinceMs)
+      .sort((a, b) => (isRewind ? a.atMs - b.atMs : b.atMs - a.atMs) || a.path.length - b.path.length)
+    const layers = versions.map(({ path, node }) => at(withNode(undefined, path, node), top))
+    const [puts, skipped] = [[] as [string, Node][], [] as string[]]
+    const visit = (path: string, wanted: Node | undefined): void => {
+      const present = at(this.tree, path)
+      if (wanted === undefined || isSame(wanted, present)) return
+      if (isFolder(wanted) && isFolder(present)) for (const [name, child] of wanted) visit(join(path, name), child)
+      else if (present === undefined || isRewind) puts.push([path, wanted])
+      else skipped.push(path)
+    }
+    visit(top, layers.reduce(overlay, undefined))
+    return { puts, skipped }
+  }
+
+  /** Puts back entries. A version may leave the past only if the tree then has all of it. */
+  restoreAll(puts: readonly [string, Node][], isTaken: (saved: Saved) => boolean): void {
+    const tree = puts.reduce((top, [path, node]) => withNode(top, path, node)!, this.tree)
+    const isBack = ({ path, node }: Saved) => nodesOf(node, path).every(([inner, child]) => !lacks(tree, inner, child))
+    this.past = this.past.filter((saved) => saved.isResult || !isTaken(saved) || !isBack(saved))
+    for (const [path, node] of puts) this.replace(path, copyOf(node))
+  }
+
   /** The last sync up to a time whose destination contains a path. */
   syncedAt(path: string, atMs: number): Saved | undefined {
     const results = this.past.filter((one) => one.isResult && one.atMs <= atMs && isWithin(path, one.path))
@@ -200,6 +239,13 @@ export class Reference {
       return node === undefined ? [] : { ...saved, node }
     })
   }
+}
+
+/** Adds the entries of `second` that `first` has no place for yet. */
+function overlay(first: Node | undefined, second: Node | undefined): Node | undefined {
+  if (!isFolder(first) || !isFolder(second)) return first ?? second
+  const names = new Set([...first.keys(), ...second.keys()])
+  return new Map(Array.from(names, (name) => [name, overlay(first.get(name), second.get(name))!]))
 }
 
 /** Returns the outermost paths at which `newer` lacks what `older` has. */

@@ -39,13 +39,17 @@ export function drawSteps(seed: number): Step[] {
     sync: () =>
       `${random.pick([folders[0], ...folders])} ${Array.from({ length: 1 + random.below(3) }, change).join(' ')}`,
     restore: () => `${top()} ${random.pick(['newest', random.below(8)])} ${random.below(3) === 0 ? path() : ''}`,
+    undo: () => `${top()} ${random.pick(['all', random.below(8), random.below(8)])} ${random.pick(['', 'force'])}`,
     purge: top,
     erase: () => random.pick(CONTENTS.slice(0, -1)),
     share: existing,
     keep: () => String(random.pick([0, 0, 1, 8, 8, 80]) * HOUR_MS),
     wait: () => String(random.pick([0.5, 2, 7, 20]) * HOUR_MS)
   }
-  const weights = { write: 3, sync: 4, rm: 3, purge: 3, mv: 3, cp: 2, append: 2, restore: 2 } as Record<string, number>
+  const weights = { write: 3, sync: 4, rm: 3, purge: 3, mv: 3, cp: 2, append: 2, restore: 2, undo: 2 } as Record<
+    string,
+    number
+  >
   const chosen = Object.keys(kinds).filter((kind) => random.below(5) < (kind in weights ? 4 : 2))
   const pool = ['write', ...chosen.flatMap((kind) => Array<string>(weights[kind] ?? 1).fill(kind))]
   const stepOf = (kind = random.pick(pool)): Step => `${kind} ${kinds[kind]!()}`.trim()

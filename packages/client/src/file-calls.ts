@@ -197,9 +197,15 @@ export class FileCalls {
     return await this.#send.object(routes.filesSynced, {}, { path, atMs }, options)
   }
 
-  /** Lists the deleted and overwritten files at or below a path that can still be restored. */
-  removed(path = '/', options: AbortOptions = {}): AsyncGenerator<RemovedFile> {
-    return this.#send.stream(routes.filesRemoved, {}, { path }, options)
+  /**
+   * Lists the deleted and overwritten files at or below a path that can still be restored. With `search`, it lists the
+   * paths that contain this text, also those inside deleted folders.
+   */
+  removed(
+    path = '/',
+    options: AbortOptions & { readonly search?: string | undefined } = {}
+  ): AsyncGenerator<RemovedFile> {
+    return this.#send.stream(routes.filesRemoved, {}, { path, search: options.search }, options)
   }
 
   /** Lists each CID that the tree or its past has at a path, for example to erase all versions of a file. */
@@ -208,7 +214,9 @@ export class FileCalls {
   }
 
   async restore(path: string, options: AbortOptions & RestoreFileOptions = {}): Promise<RestoredFile> {
-    return await this.#send.object(routes.filesRestore, {}, { ...options, path }, options)
+    // For 0.26.0: it ignores `since`, and would replace the whole folder with its newest version.
+    const removedAtMs = options.removedAtMs ?? options.sinceMs
+    return await this.#send.object(routes.filesRestore, {}, { ...options, removedAtMs, path }, options)
   }
 
   /** Permanently deletes the removed files at or below a path. */

@@ -5,9 +5,9 @@ import { printable } from './layout.ts'
 
 const MAX_NAMED = 10
 
-/** Names the first few paths for a message. */
-export function listPaths(paths: readonly string[]): string {
-  const more = paths.length > MAX_NAMED ? ` and ${paths.length - MAX_NAMED} more` : ''
+/** Names the first few paths for a message. @param count - their number, if `paths` has only the first ones */
+export function listPaths(paths: readonly string[], count = paths.length): string {
+  const more = count > MAX_NAMED ? ` and ${count - MAX_NAMED} more` : ''
   return printable(paths.slice(0, MAX_NAMED).join(', ').toWellFormed()) + more
 }
 

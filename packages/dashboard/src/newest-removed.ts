@@ -6,20 +6,18 @@ const MAX_ROWS = 200
 export interface Newest<T> {
   /** The most recently removed entries, newest first. */
   readonly rows: readonly T[]
-  /** The number of all matching entries. */
+  /** The number of all entries. */
   readonly count: number
 }
 
-/** Reads a list of any length, and keeps only its newest matching entries in memory. */
+/** Reads a list of any length, and keeps only its newest entries in memory. */
 export async function newestRemoved<T extends { readonly removedAtMs: number }>(
-  entries: AsyncIterable<T>,
-  matches: (entry: T) => boolean = () => true
+  entries: AsyncIterable<T>
 ): Promise<Newest<T>> {
   const newest = (some: T[]) => some.sort((a, b) => b.removedAtMs - a.removedAtMs).slice(0, MAX_ROWS)
   let rows: T[] = []
   let count = 0
   for await (const entry of entries) {
-    if (!matches(entry)) continue
     count++
     if (rows.push(entry) === 10 * MAX_ROWS) rows = newest(rows)
   }

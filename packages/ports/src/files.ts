@@ -14,6 +14,7 @@ import type {
   PinOptions,
   PublishedPins,
   PurgedFiles,
+  RestoredFile,
   RestoredPin,
   SyncBase,
   SyncedVersion,
@@ -55,6 +56,8 @@ export interface RemovedFile {
 export interface RestoreFileOptions {
   /** Selects a version. @default the newest version that differs from the present one */
   readonly removedAtMs?: number | undefined
+  /** Restores what was removed at or below the path since this time. `overwrite` then undoes the overwrites too. */
+  readonly sinceMs?: number | undefined
   /** @default the path that the file had */
   readonly to?: string | undefined
   /** Whether an existing entry at the destination is replaced. It then becomes a removed file itself. @default false */
@@ -195,15 +198,19 @@ export interface FilesApi {
   lastSync(path: string, cid: CidString, call?: AbortOptions): Promise<SyncBase['lastSync']>
   /** Finds the last sync up to a time whose destination contains `path`. */
   syncedAt(path: string, atMs: number, call?: AbortOptions): Promise<SyncedVersion>
-  /** Lists the removed files at or below `path`. */
-  removed(path: string, call?: AbortOptions): AsyncIterable<RemovedFile>
+  /** Lists the removed files at or below `path`. With `search`, it finds paths, also inside removed folders. */
+  removed(path: string, call?: AbortOptions & { readonly search?: string | undefined }): AsyncIterable<RemovedFile>
   /**
    * Lists each CID that the tree or its past has at `path`, and the removed versions below it, without empty files and
    * folders. Outer paths come first, and of one path the newest version.
    */
   versions(path: string, call?: AbortOptions): Promise<readonly FileVersion[]>
-  /** Moves a removed file back into the tree, and creates missing parent folders. */
-  restore(path: string, options: RestoreFileOptions, call?: AbortOptions): Promise<RemovedFile>
+  /** Moves a removed file, or the removed files of a folder, back into the tree. It creates missing parent folders. */
+  restore(
+    path: string,
+    options: RestoreFileOptions,
+    call?: AbortOptions
+  ): Promise<Omit<RestoredFile, keyof TreeVersion>>
   /** Permanently deletes the removed files at or below `path`, and finds where their content stays. */
   purge(path: string, call?: AbortOptions): Promise<Omit<PurgedFiles, keyof TreeVersion>>
 }

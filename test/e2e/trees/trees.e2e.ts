@@ -83,6 +83,24 @@ it('restores overwritten and deleted files after garbage collection, until they 
   await assert.rejects(files.restore('/kept/a', { force: true }), { code: 'content-not-found' })
 })
 
+it("brings back the files of an owner's folder that were removed one by one, and undoes overwrites", async () => {
+  const owner = await newOwner('carol', { quotaBytes: MB })
+  const { files } = owner
+  for (const name of ['a', 'b', 'sub/c']) await files.write(`/d/${name}`, name, replace)
+  await files.write('/d/a', 'damaged', replace)
+  for (const path of ['/d/b', '/d/sub']) await files.rm(path, { recursive: true })
+  const [found] = await all(files.removed('/', { search: 'C' }))
+  assert.equal(found?.path, '/d/sub/c')
+  const sinceMs = (await all(files.removed('/d/a')))[0]!.removedAtMs
+  const { revision } = await files.status()
+  const { entries, ...after } = await files.restore('/d')
+  assert.deepEqual([entries?.restored.toSorted(), entries?.skipped], [['/d/b', '/d/sub'], ['/d/a']])
+  assert.equal(after.revision, revision + 1)
+  await assert.rejects(files.restore('/d', { sinceMs }), { code: 'file-exists' })
+  assert.equal((await files.restore('/d', { sinceMs, force: true })).entries?.replacedCount, 1)
+  for (const name of ['a', 'b', 'sub/c']) assert.equal(String(await read(owner, `/d/${name}`)), name)
+})
+
 it("counts an owner's tree for its quota, and lets it remove files when it is over that quota", async () => {
   const owner = await newOwner('alice', { quotaBytes: 8 * MB, maxCopies: 2 })
   const usage = async (): Promise<number> => (await client.client.owner('alice')).bytes

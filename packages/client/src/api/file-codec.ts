@@ -111,7 +111,25 @@ const syncedVersion = {
 export interface SyncedVersion extends s.Shape<typeof syncedVersion> {}
 export const syncedVersionCodec: Codec<SyncedVersion> = s.object('synced version', syncedVersion)
 
-const restoredFile = { ...treeVersion, restored: removedFileCodec }
+const restoredEntries = {
+  /** A folder that has come back as a whole is one entry. */
+  restoredCount: s.named('restored_count', s.integer),
+  /** How many files and folders of the tree were replaced. */
+  replacedCount: s.named('replaced_count', s.integer),
+  /** How many paths were left alone, because the tree has other content there, or because their version is denied. */
+  skippedCount: s.named('skipped_count', s.integer),
+  /** The first 1,000 paths of each kind. */
+  restored: s.list(s.text),
+  skipped: s.list(s.text)
+}
+
+const restoredFile = {
+  ...treeVersion,
+  /** With `entries`, this has the present CID of the path, and the time of the last removal that was undone. */
+  restored: removedFileCodec,
+  /** Set if the entries of a folder were restored one by one. */
+  entries: s.optional(s.object<typeof restoredEntries>('restored entries', restoredEntries))
+}
 export interface RestoredFile extends s.Shape<typeof restoredFile> {}
 export const restoredFileCodec: Codec<RestoredFile> = s.object('restored file', restoredFile)
 

@@ -60,9 +60,10 @@ export const removedCommands: readonly FilesCommand[] = [
   },
   {
     name: 'files restore',
-    describe: 'Move a removed file or folder back into the tree',
+    describe: 'Bring back a removed file, or the removed files of a folder',
     examples: [
       'files restore /photos/2019',
+      'files restore --since 2h --force /photos',
       'files restore --to /notes.old --removed-at 2026-01-31T14:00:07.25Z /notes.txt'
     ],
     options: {
@@ -70,24 +71,34 @@ export const removedCommands: readonly FilesCommand[] = [
         type: 'string',
         describe: 'The version, as "files removed" shows it. Default: the newest that differs'
       },
+      since: { type: 'string', describe: 'Only what was removed since this time, such as 2h or "2026-01-31 14:00"' },
       to: { type: 'string', describe: 'Restore to this path instead' },
-      force: { type: 'boolean', describe: 'Replace what is there, which then becomes a removed file itself' }
+      force: { type: 'boolean', describe: 'Replace what is there. With --since, undo the overwrites since then' }
     },
     operands: onePath,
-    run: async (args, { client, signal, print }) => {
+    run: async (args, { client, signal, print, warn, io }) => {
+      const timeOf = (name: string) =>
+        args.has(name) ? args.parsed(name, (at) => parseMoment(at, Date.now())) : undefined
       const options = {
-        removedAtMs: args.has('removed-at')
-          ? args.parsed('removed-at', (at) => parseMoment(at, Date.now()))
-          : undefined,
+        removedAtMs: timeOf('removed-at'),
+        sinceMs: timeOf('since'),
         to: args.has('to') ? readPath(args.text('to')) : undefined,
         force: args.flag('force'),
         signal
       }
-      await print(
-        restoredFileCodec,
-        await client.files.restore(readPath(args.operands[0]), options),
-        ({ root }) => root
-      )
+      const result = await client.files.restore(readPath(args.operands[0]), options)
+      if (result.entries !== undefined) {
+        const { restored, restoredCount, replacedCount, skipped, skippedCount } = result.entries
+        const replaced = replacedCount > 0 ? `, ${replacedCount} in the place of other content` : ''
+        await io.writeErr(
+          `restored ${counted(restoredCount, 'path')}${replaced}: ${listPaths(restored, restoredCount)}\n`
+        )
+        if (skippedCount > 0)
+          await warn(
+            `skipped ${counted(skippedCount, 'path')} with other content in the tree, or with a denied version: ${listPaths(skipped, skippedCount)}. --since with --force undoes overwrites`
+          )
+      }
+      await print(restoredFileCodec, result, ({ root }) => root)
     }
   },
   {

@@ -1,6 +1,5 @@
 /** The deleted and overwritten files of the tree, or the earlier versions of one path. They can be restored here. */
 
-import { folded } from '@quorate/base/match-names'
 import { type RemovedFile, routes, type TreeStatus } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from '../api.ts'
@@ -22,10 +21,9 @@ interface RemovedProps {
 
 export function RemovedFiles({ status, of }: RemovedProps) {
   const [typed, setTyped] = useState('')
-  // The peer also finds a path inside a deleted folder, whereas other text is compared with the listed paths.
   const [path, search] = typed.startsWith('/') ? [typed, ''] : [of ?? '/', typed.trim()]
-  const matches = (file: RemovedFile): boolean => folded(file.path).includes(folded(search))
-  const read = (signal: AbortSignal) => newestRemoved(client.files.removed(path, { signal }), matches)
+  const read = (signal: AbortSignal) =>
+    newestRemoved(client.files.removed(path, { search: search || undefined, signal }))
   const [listing, error] = useLoaded(read, [typed, status?.revision, changes.value])
   const purgeButton = (at: string, label: string, isInRow = false) =>
     may(routes.filesPurge) && (
@@ -59,6 +57,9 @@ export function RemovedFiles({ status, of }: RemovedProps) {
             <a class="button" href={linkTo({ page: 'files', path: of })}>
               Current version
             </a>
+          )}
+          {count > 0 && search === '' && may(routes.filesRestore) && (
+            <DialogButton opens={<RestoreAllDialog path={path} />}>Undo changes</DialogButton>
           )}
           {count > 0 && search === '' && purgeButton(path, 'Delete all permanently')}
         </div>
@@ -112,6 +113,34 @@ function PurgeDialog({ path }: { readonly path: string }) {
         {path === '/' ? 'of all files' : `of ${shortName(path)}, and of anything in it`}. They cannot be restored
         afterwards. Current files and shares stay.
       </p>
+    </Dialog>
+  )
+}
+
+function RestoreAllDialog({ path }: { readonly path: string }) {
+  const restore = async (values: FormData, signal: AbortSignal): Promise<void> => {
+    const [since, force] = [String(values.get('since')), values.has('force')]
+    if (force && since === '') throw new Error('To undo replacements, choose a time.')
+    const options = { sinceMs: since === '' ? 1 : Date.parse(since), force, signal }
+    const { entries } = await client.files.restore(String(values.get('folder')), options)
+    const { restoredCount = 1, skippedCount = 0, skipped = [] } = entries ?? {}
+    const rest = ` ${counted(skippedCount, 'item')} left unchanged, such as ${shortName(skipped[0] ?? '')}.`
+    showNotice(`${counted(restoredCount, 'item')} restored.${skippedCount > 0 ? rest : ''}`, skippedCount > 0)
+  }
+  return (
+    <Dialog title="Bring back deleted files" action="Restore" onSubmit={restore}>
+      <Field
+        label="Folder or file"
+        name="folder"
+        required
+        autocapitalize="none"
+        spellcheck={false}
+        defaultValue={path}
+      />
+      <Field label="Deleted since" hint="optional" name="since" type="datetime-local" />
+      <label class="choice">
+        <input type="checkbox" name="force" /> Also give replaced files the version that they had at that time
+      </label>
     </Dialog>
   )
 }

@@ -96,6 +96,11 @@ export interface TouchFileOptions extends FileCondition {
 export interface RestoreFileOptions {
   /** Selects a version. @default the newest version that differs from the present one */
   readonly removedAtMs?: number | undefined
+  /**
+   * Restores only what was removed at or below the path at this time or later. With `force`, each file gets the version
+   * that it had at this time.
+   */
+  readonly sinceMs?: number | undefined
   /** @default the path that the file had */
   readonly to?: string | undefined
   /** Replaces what is at the destination, which then becomes a removed file itself. */
@@ -364,7 +369,10 @@ export const fileRoutes = {
   }),
   filesRemoved: route('GET', '/files/removed', {
     ...reading,
-    query: queryOf<FileQuery>({ path: pathOrRoot }),
+    query: queryOf<FileQuery & { readonly search?: string | undefined }>({
+      path: pathOrRoot,
+      search: queryOptional('search', parseSearch)
+    }),
     answer: streamOf(removedFileCodec),
     meaning:
       'Lists the tree’s [removed files](../start/files.md#recover-a-removed-file) that can still be restored. Only files at or below `path` are listed.'
@@ -383,10 +391,11 @@ export const fileRoutes = {
       path,
       removedAtMs: queryOptional('removed-at', (text) => parseTime(text) ?? 0, formatTime),
       to: unlessAbsent(to),
+      sinceMs: queryOptional('since', (text) => parseTime(text) ?? 0, formatTime),
       force
     }),
     answer: objectOf(restoredFileCodec),
-    meaning: 'Puts a removed file back into the tree.'
+    meaning: 'Puts a removed file, or [the removed files of a folder](trees.md#restoring-a-folder), back into the tree.'
   }),
   filesPurge: route('DELETE', '/files/removed', {
     role: 'admin',
@@ -396,6 +405,11 @@ export const fileRoutes = {
     meaning:
       'Permanently deletes the files that were removed from the tree at or below a path, so that they can no longer be restored. The response names the places where the same content stays.'
   })
+}
+
+function parseSearch(text: string): string {
+  if (text.length <= 4096) return text
+  throw new SyntaxError(`a search can have at most 4096 characters, not ${text.length}`)
 }
 
 function parseTruth(text: string): boolean {

@@ -11,6 +11,8 @@ export const historyLimits = {
   compareMs: 20_000,
   /** The size of the edits with which one change cuts the past. */
   stepBytes: 100_000,
+  /** The size of the edits with which one change restores the files of a folder. It is below `MAX_CHANGE_LENGTH`. */
+  restoreBytes: 900_000,
   /** One purge records this many files of deleted folders one by one. It records further folders as a whole. */
   recordedFiles: 2000,
   /** The length of a tree's list of purged files. This many entries fill `MAX_PURGED_BYTES`. */

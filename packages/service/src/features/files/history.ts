@@ -24,6 +24,7 @@ export class History {
   readonly folders: Folders
   readonly saved: RemovedFiles
   readonly root: Packed
+  readonly outer: CidString | undefined
   readonly #denyList: HistoryComponents['denyList']
   readonly #signal: AbortSignal
   /** Reading a lost block takes seconds, so a request tries that only once. */
@@ -39,6 +40,7 @@ export class History {
     this.folders = folders
     this.saved = new RemovedFiles(folders, outerRoot)
     this.root = pack(root)
+    this.outer = outerRoot
     this.#denyList = denyList
     this.#signal = signal
   }

@@ -175,14 +175,16 @@ export function fileRoutes(
   server.object(routes.filesSynced, (call) =>
     filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
   )
-  server.stream(routes.filesRemoved, (call) => filesOf(call).removed(call.query.path, { signal: call.signal }))
+  server.stream(routes.filesRemoved, (call) =>
+    filesOf(call).removed(call.query.path, { search: call.query.search, signal: call.signal })
+  )
   server.stream(routes.filesVersions, async function* (call) {
     yield* await filesOf(call).versions(call.query.path, { signal: call.signal })
   })
   server.object(routes.filesRestore, async (call) => {
     const { path, force, ...options } = call.query
     const restored = await filesOf(call).restore(path, { ...options, overwrite: force }, { signal: call.signal })
-    return { ...(await versionAfter(call)), restored }
+    return { ...(await versionAfter(call)), ...restored }
   })
   server.object(routes.filesPurge, async (call) => {
     const purged = await filesOf(call).purge(call.query.path, { signal: call.signal })

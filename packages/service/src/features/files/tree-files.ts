@@ -48,8 +48,10 @@ import {
 } from './lost-files.ts'
 import type { Peer } from './needs.ts'
 import { purge } from './purge.ts'
-import { cleanPath, placeOf } from './removed-files.ts'
+import { cleanPath } from './removed-files.ts'
 import { RemovedList } from './removed-list.ts'
+import { searchRemoved } from './removed-search.ts'
+import { restoreRemoved } from './restore-removed.ts'
 import { Rollbacks } from './rollback.ts'
 import { MAX_SENT_BYTES, peekWrite } from './small-writes.ts'
 import { inTurn, openEditor, readBlock, readUnstored } from './tree-reader.ts'
@@ -384,9 +386,13 @@ export class TreeFiles implements FilesApi {
     return (await this.#parts.link.read(this.#tree, false, call)).keepMs
   }
 
-  async *removed(path: string, call: AbortOptions = {}): AsyncGenerator<RemovedFile> {
+  async *removed(
+    path: string,
+    call: NonNullable<Parameters<FilesApi['removed']>[1]> = {}
+  ): AsyncGenerator<RemovedFile> {
     using history = await this.#history(call)
-    yield* new RemovedList(history, this.#tree, cleanPath(path), signalOf(call))
+    const rows = new RemovedList(history, this.#tree, cleanPath(path), signalOf(call))
+    yield* call.search === undefined ? rows : searchRemoved(history, this.#tree, rows, call.search, signalOf(call))
   }
 
   async versions(path: string, call: AbortOptions = {}): ReturnType<History['versions']> {
@@ -404,25 +410,12 @@ export class TreeFiles implements FilesApi {
     return await history.syncedAt(cleanPath(path), atMs)
   }
 
-  async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): Promise<RemovedFile> {
-    const { removedAtMs, to = path, overwrite } = options
+  async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): ReturnType<FilesApi['restore']> {
     using history = await this.#history(call)
-    const { saved: version, cid, isSynced } = await history.choose(cleanPath(path), removedAtMs)
-    const saved = { path: placeOf(version), ifCid: version.cid }
-    // A saved folder stays if it has the history of other files. Putting it in its own place checks that it exists.
-    const taken: TreeEdit =
-      version.path === cleanPath(path) && !isSynced
-        ? { op: 'rm', ...saved, force: true }
-        : { op: 'put', ...saved, cid: version.cid, overwrite: 'any' }
-    const put: TreeEdit = {
-      op: 'put',
-      path: cleanPath(to),
-      cid,
-      parents: true,
-      overwrite: overwrite ? 'any' : undefined
-    }
-    await this.send({ removed: [taken], edits: [put] }, call)
-    return { path: cleanPath(path), cid, removedAtMs: version.timeMs, untilMs: Math.floor(version.untilMs) }
+    const tree = this.#tree
+    const open = (root: CidString) => openEditor(this.#parts.connector, root, signalOf(call), undefined, tree)
+    const send = (change: Change): Promise<Changed> => this.send(change, call)
+    return await restoreRemoved({ tree, history, openEditor: open, send }, cleanPath(path), options)
   }
 
   async purge(path: string, call: AbortOptions = {}): ReturnType<FilesApi['purge']> {
