@@ -107,6 +107,24 @@ it('denies and erases all versions of a secret that was synced, by its path', as
     assert.equal(await ctl('ls', '/data').then((text) => text.trim().split('\n').length), 2)
     await ctl('erase', '--yes', '--reason', 'leak', '--owner', 'ann', '/data/.env')
     assert.deepEqual(await left(), [false, false, false])
+
+    // A time neither hides a file from an erasure, nor lets it back in.
+    for (const bytes of [1000, 300_000]) {
+      const [file, content] = [join(source, 'timed'), randomBytes(bytes)]
+      fs.writeFileSync(file, content)
+      const uploads = [
+        ['sync', '-a', source, '/data'],
+        ['add', '-a', '--no-pin', '--to-files', '/added', file]
+      ]
+      for (const words of uploads) await ctl(...words)
+      await ctl('erase', '--yes', '--reason', 'leak', (await ctl('add', '-Q', file)).trim())
+      assert.equal(await has(peer, content.subarray(0, 20)), false)
+      fs.utimesSync(file, 1e9, 1e9)
+      for (const words of uploads) {
+        const { code, stdout, stderr } = await attempt(...words)
+        assert.match(`${code} ${stdout}${stderr}`, /^[1-9].*denied/s, words[0])
+      }
+    }
   })
 })
 

@@ -60,7 +60,7 @@ export interface WipeResult {
 }
 
 /**
- * A block, or the other forms of some files (`search/plain-form.ts`). For the latter, `among` returns up to 1,000 of
+ * A block, or the other forms of some files (`import/plain-form.ts`). For the latter, `among` returns up to 1,000 of
  * those forms instead of the roots.
  */
 export type SearchTarget = CidString | { readonly formsOf: readonly CidString[] }

@@ -5,6 +5,7 @@ import type { IpfsBlock } from '../connector.ts'
 import { matchesCid, parseCid, unpackCid } from '../dag/cids.ts'
 import { DeniedBlockError, type DenyListSource, isDenied } from '../deny/read-guard.ts'
 import type { CidString, ImportOutput } from '../types.ts'
+import { deniedFormOf } from './plain-form.ts'
 
 export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
@@ -21,17 +22,17 @@ export async function* refuseBlocks(
   source: DenyListSource,
   hasNames: boolean
 ): AsyncGenerator<ImportEvent, void> {
-  const deniedOf = (text: CidString | undefined, packed?: string): CID | undefined => {
+  const deniedOf = (text: CidString | undefined, block?: IpfsBlock): CID | undefined => {
     const list = source.get()
     if (list.isEmpty || text === undefined) return undefined
-    const cid = packed === undefined ? parseCid(text) : unpackCid(packed)
-    return isDenied(list, cid) ? cid : undefined
+    const cid = block?.packedCid === undefined ? parseCid(text) : unpackCid(block.packedCid)
+    return isDenied(list, cid) ? cid : block && deniedFormOf(list, cid, block.bytes)
   }
   let denied: CID | undefined
   let bytes: Uint8Array | undefined
   for await (const event of events) {
     // The CIDs in outputs are checked too, because a CAR file may name a denied root without containing its block.
-    denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
+    denied ??= 'block' in event ? deniedOf(event.block.cid, event.block) : deniedOf(event.output.cid)
     // The error carries the bytes of the denied block. They are copied, because the upload's buffers are reused.
     if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
       bytes ??= Uint8Array.from(event.block.bytes)

@@ -11,16 +11,19 @@ import { randomBytes } from 'node:crypto'
 import { type AbortOptions, orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { BlockSearch, SearchTarget } from '../connector.ts'
-import { blockKey, inlineBytes, packCid, parseCid, unpackCid } from '../dag/cids.ts'
+import { blockKey, DAG_PB, inlineBytes, packCid, parseCid, unpackCid } from '../dag/cids.ts'
 import { linksOf } from '../dag/links.ts'
+import { UnixFsBlock } from '../dag/unixfs-block.ts'
 import type { Pace, Turn } from '../embedded/store/pace.ts'
 import { Scratch } from '../embedded/store/scratch.ts'
 import { fingerprintOf, SpillingSet } from '../embedded/store/spilling-set.ts'
 import { SpillingStack } from '../embedded/store/spilling-stack.ts'
 import { IpfsRequestError } from '../errors.ts'
+import { plainFormOf } from '../import/plain-form.ts'
 import type { CidString, PinRoot } from '../types.ts'
-import { plainFormOf } from './plain-form.ts'
 
+/** Marks an unread entry of a folder in a search for forms. It is read even without links, because it may be a file. */
+const ENTRY = 'e'
 /** Memory for the notes, enough for about 350,000 DAG nodes. */
 const MEMORY_BYTES = 8 * 1024 * 1024
 /**
@@ -110,7 +113,7 @@ export class DagSearch implements BlockSearch {
       // Once the block is found, unread nodes are skipped. The remaining `ON_PATH` nodes are its ancestors, and are
       // noted as leading to it.
       if (item[0] === ON_PATH) this.#note(unpackCid(packed), isFound)
-      else if (!isFound) isFound = await this.#visit(unpackCid(packed), turn, signal)
+      else if (!isFound) isFound = await this.#visit(unpackCid(packed), item[0] === ENTRY, turn, signal)
       signal.throwIfAborted()
       if (turn.isOver) await turn.pause()
     }
@@ -121,18 +124,21 @@ export class DagSearch implements BlockSearch {
    * Visits one DAG node. Resolves to true if the node links to the block or is known to lead to it. Otherwise any links
    * that need a visit are pushed onto the stack.
    */
-  async #visit(cid: CID, turn: Turn, signal: AbortSignal): Promise<boolean> {
-    if (this.#blocks.isLeaf(cid) || this.#notes.has(this.#noteOf(cid, false))) return false
+  async #visit(cid: CID, isEntry: boolean, turn: Turn, signal: AbortSignal): Promise<boolean> {
+    const isSkipped = isEntry ? cid.code !== DAG_PB : this.#blocks.isLeaf(cid)
+    if (isSkipped || this.#notes.has(this.#noteOf(cid, false))) return false
     if (this.#notes.has(this.#noteOf(cid, true))) return true
     const bytes = inlineBytes(cid) ?? (await this.#blocks.read(cid, signal))
     signal.throwIfAborted()
     if (bytes === undefined) return false
-    if (this.#files?.has(plainFormOf(cid, bytes)) && !inlineBytes(cid) && this.#forms.length < MAX_FORMS)
+    const plain = this.#files && plainFormOf(cid, bytes)
+    if (plain && this.#files?.has(blockKey(plain)) && !inlineBytes(cid) && this.#forms.length < MAX_FORMS)
       this.#forms.push(cid.toString())
     this.#stack.push(ON_PATH + packCid(cid))
+    const hasEntries = this.#files && orUndefined(() => new UnixFsBlock(cid, bytes))?.type === 'directory'
     for (const link of orUndefined(() => linksOf(cid, bytes)) ?? []) {
       if (blockKey(link) === this.#key) return true
-      this.#stack.push(UNREAD + packCid(link))
+      this.#stack.push((hasEntries ? ENTRY : UNREAD) + packCid(link))
       if (turn.isOver) await turn.pause()
     }
     return false

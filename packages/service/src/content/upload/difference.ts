@@ -39,6 +39,7 @@ import {
   parseCid,
   RAW
 } from '@quorate/ipfs/dag'
+import { deniedFormOf } from '@quorate/ipfs/import'
 import type { BlockReader } from '@quorate/ports'
 import { holdMemory, memoryBySignal, nextTurnOf, orBadRequest } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
@@ -178,6 +179,8 @@ export class Difference {
     if (!matchesCid(cid, bytes)) throw new BadRequestError(`the bytes of the block ${cid} do not hash to it`)
     if (denyList !== undefined && isDenied(denyList.get(), cid))
       throw new DeniedBlockError(cid, file, Uint8Array.from(bytes))
+    const form = denyList && deniedFormOf(denyList.get(), cid, bytes)
+    if (form !== undefined) throw new DeniedBlockError(form, file)
     const node = pbNodeOf(cid, bytes)
     if (node !== undefined || cid.code === RAW) return node
     throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
