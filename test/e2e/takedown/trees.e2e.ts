@@ -113,7 +113,7 @@ it('denies and erases all versions of a secret that was synced, by its path', as
       const [file, content] = [join(source, 'timed'), randomBytes(bytes)]
       fs.writeFileSync(file, content)
       const uploads = [
-        ['sync', '-a', source, '/data'],
+        ['sync', '-a', '--overwrite-conflicts', source, '/data'],
         ['add', '-a', '--no-pin', '--to-files', '/added', file]
       ]
       for (const words of uploads) await ctl(...words)

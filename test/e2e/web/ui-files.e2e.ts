@@ -6,8 +6,10 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { after, before, describe, it } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { createClient, deleteShare, listShares, type QuorateClient } from '@quorate/client'
@@ -52,10 +54,17 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
     createClient({ baseUrl: proxied.baseUrl, token, verifyCertificate: false, rateLimitWaitMs: 30_000 })
   const collect = () =>
     proxied.peer.ctl('--token', proxied.token, 'ipfs', 'gc').then(({ code }) => assert.equal(code, 0))
-  const cidOf = async (path: string): Promise<string> =>
-    (
-      await proxied.peer.ctl('--token', proxied.token, 'add', '-rQ', '--only-hash', '--cid-version=1', local(path))
-    ).stdout.trim()
+  /** Checks that a tree has a local file or folder, with the time of each file. */
+  async function assertStored(files: ReturnType<typeof clientOf>['files'], path: string): Promise<void> {
+    const stats = statSync(local(path))
+    if (stats.isDirectory()) {
+      for (const name of readdirSync(local(path))) await assertStored(files, `${path}/${name}`)
+      return
+    }
+    assert.ok(readFileSync(local(path)).equals(await buffer(files.read(`/${path}`))), path)
+    const { mtime, mtimeNsecs = 0 } = await files.stat(`/${path}`)
+    assert.ok(Math.abs(1000 * mtime! + mtimeNsecs / 1e6 - stats.mtimeMs) < 2, path)
+  }
   async function signIn(token: string, way: keyof typeof ways, baseUrl = proxied.baseUrl): Promise<PageUser> {
     const page = await openPage(browser, `${baseUrl}/ui/sign-in`, { width: ways[way] }, errors)
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
@@ -268,7 +277,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await user.upload(path === 'Films' ? 'Upload folder' : 'Upload files', local(path))
         await closeUploads()
         const inTree = `/${path.split('/').at(-1)}`
-        assert.equal(await owner.files.flush(inTree), await cidOf(path))
+        await assertStored(owner.files, path)
         await owner.files.rm(inTree, { recursive: true })
         assert.equal(await usedBytes(), bytes)
       })
@@ -463,7 +472,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
     await user.upload('Upload folder', local('Slow'))
     await page.getByRole('region', { name: /^(Added|Not all added)$/ }).waitFor()
     assert.deepEqual(await page.locator('.uploads .failure').allTextContents(), [])
-    assert.equal(await owner.files.flush('/Slow'), await cidOf('Slow'))
+    await assertStored(owner.files, 'Slow')
     await owner.files.rm('/Slow', { recursive: true })
     assert.ok((await owner.ownOwner()).bytes < 1000)
   })

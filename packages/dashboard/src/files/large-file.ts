@@ -1,5 +1,5 @@
 /**
- * Uploads a file that is too large for one request. The page builds the same DAG as the peer would, and sends each
+ * Uploads a file that is too large for one request. The page builds a balanced DAG with raw leaves, and sends each
  * node with its leaves as a *part* of a difference. A part that links to other parts replaces them (decision 0090).
  * If the leaves of a node do not fit into one request, some travel ahead below temporary nodes.
  */
@@ -31,12 +31,24 @@ const varint = (value: number): number[] =>
 const field = (number: number, value: number | readonly number[]): number[] =>
   typeof value === 'number' ? [8 * number, ...varint(value)] : [8 * number + 2, ...varint(value.length), ...value]
 
+/** Returns the modification time to store with a file. */
+export function timeOf(file: Blob): { readonly mtime: number; readonly mtimeNsecs: number } {
+  const ms = Math.max(0, Math.floor(file instanceof File ? file.lastModified : Date.now()))
+  return { mtime: Math.floor(ms / 1000), mtimeNsecs: (ms % 1000) * 1e6 }
+}
+
+function timeField({ mtime, mtimeNsecs }: ReturnType<typeof timeOf>): number[] {
+  // The nanoseconds are field 2 of the type fixed32, and must be left out if they are 0.
+  const fraction = mtimeNsecs === 0 ? [] : [8 * 2 + 5, ...[0, 8, 16, 24].map((shift) => (mtimeNsecs >> shift) & 0xff)]
+  return field(8, [...field(1, mtime), ...fraction])
+}
+
 /** @see https://specs.ipfs.tech/unixfs/#dag-pb-node for the numbers of the fields */
-async function parentOf(children: readonly DagNode[], fileBytes: number): Promise<DagNode> {
+async function parentOf(children: readonly DagNode[], fileBytes: number, time: number[] = []): Promise<DagNode> {
   const links = children.flatMap(({ cid, dagBytes }) =>
     field(2, [field(1, [...cid]), field(2, []), field(3, dagBytes)].flat())
   )
-  const data = [field(1, 2), field(3, fileBytes), ...children.map((child) => field(4, child.fileBytes))].flat()
+  const data = [field(1, 2), field(3, fileBytes), ...children.map((child) => field(4, child.fileBytes)), time].flat()
   const bytes = Uint8Array.from([...links, ...field(1, data)])
   const dagBytes = children.reduce((sum, child) => sum + child.dagBytes, bytes.length)
   return { cid: await cidOf(DAG_PB, bytes), bytes, fileBytes, dagBytes }
@@ -101,7 +113,7 @@ export async function uploadLargeFile(
   }
 
   /** Builds and sends the node that has room for `span` bytes, from `start` on. */
-  async function build(start: number, span: number): Promise<DagNode> {
+  async function build(start: number, span: number, time?: number[]): Promise<DagNode> {
     signal.throwIfAborted()
     const end = Math.min(file.size, start + span)
     if (span === CHUNK_BYTES) {
@@ -110,7 +122,7 @@ export async function uploadLargeFile(
     }
     const children: DagNode[] = []
     for (let at = start; at < end; at += span / MAX_LINKS) children.push(await build(at, span / MAX_LINKS))
-    const node = await parentOf(children, end - start)
+    const node = await parentOf(children, end - start, time)
     await store(node, children, start, span === REQUEST_BYTES)
     onProgress(end)
     return node
@@ -119,7 +131,7 @@ export async function uploadLargeFile(
   let span = REQUEST_BYTES
   while (span < file.size) span *= MAX_LINKS
   try {
-    const cid = cidFromBytes((await build(0, span)).cid)
+    const cid = cidFromBytes((await build(0, span, timeField(timeOf(file)))).cid)
     await repeated(async () => {
       if ((await find(path, signal))?.cid !== cid)
         await client.files.cp(`/ipfs/${cid}`, path, { overwrite: 'any', ifCid: replaces ?? 'none', signal })

@@ -11,7 +11,7 @@ import {
 import { client } from '../api.ts'
 import { messageOf } from '../dialog.tsx'
 import { counted, shortName } from '../format.ts'
-import { uploadLargeFile } from './large-file.ts'
+import { timeOf, uploadLargeFile } from './large-file.ts'
 import { CHUNK_BYTES, REQUEST_BYTES, repeated, type Sending, sendSized, sizer } from './requests.ts'
 import { find, pagesOf } from './tree.ts'
 
@@ -41,7 +41,7 @@ const contentBytes = (sources: readonly AddSource[]): number =>
   sources.reduce((sum, { content }) => sum + (content instanceof Blob ? content.size : 0), 0)
 /** Each file also takes the headers of a form, in which a character of its path can take nine bytes. */
 const requestBytes = (sources: readonly AddSource[]): number =>
-  sources.reduce((sum, { path }) => sum + 200 + 9 * path.length, contentBytes(sources))
+  sources.reduce((sum, { path }) => sum + 260 + 9 * path.length, contentBytes(sources))
 const isFolder = ([first]: readonly AddSource[]): boolean => first!.type === 'directory' || first!.path.includes('/')
 /** A single chunk and an empty folder are the smallest requests. */
 const canSplit = (sources: readonly AddSource[]): boolean => sources.length > 1 || contentBytes(sources) > CHUNK_BYTES
@@ -87,7 +87,8 @@ export async function uploadToTree(
    */
   async function add(path: string, some: readonly AddSource[], placing: PlaceFileOptions, isWhole = false) {
     const bytes = contentBytes(some)
-    const options = { cidVersion: 1, streamChannels: false, allowFewerCopies: true, ...placing } as const
+    const timed = some.map((one) => (one.content instanceof Blob ? { ...one, ...timeOf(one.content) } : one))
+    const options = { preserveMtime: true, streamChannels: false, allowFewerCopies: true, ...placing } as const
     const send = () =>
       sendSized({
         bytes: requestBytes(some),
@@ -95,7 +96,7 @@ export async function uploadToTree(
         signal,
         onProgress: (fraction) => onProgress(fraction * bytes),
         send: async (sender, own) => {
-          const last = (await Array.fromAsync(sender.files.add(path, some, options, { signal: own }))).at(-1)
+          const last = (await Array.fromAsync(sender.files.add(path, timed, options, { signal: own }))).at(-1)
           if (last?.shortfall !== undefined) shortfall = describeShortfall(last.shortfall)
           error ||= (last && missedMinimum(last)) ?? ''
           cid = last?.cid ?? ''
