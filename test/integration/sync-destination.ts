@@ -68,6 +68,7 @@ export class Destination {
   /** False below the feature level for that. */
   recordsJobs = true
   lastSync: { readonly job: string; readonly cid: string } | undefined
+  locked: string[] | undefined
   ask: Io['ask']
   readonly folder = fs.mkdtempSync(join(scratch, 'case-'))
   readonly source = join(this.folder, 'source')
@@ -132,6 +133,7 @@ export class Destination {
         ...(this.root && { cid: this.root }),
         ...(this.tree && { tree: this.tree }),
         ...(this.lastSync && { lastSync: { job: this.lastSync.job, isUnchanged: this.lastSync.cid === this.root } }),
+        ...(this.locked && { locked: this.locked }),
         keepMs: 0,
         parts: this.parts.filter((part) => parts.includes(part))
       }),

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { ApiError } from '@quorate/client'
 import { linksOf, parseCid } from '@quorate/ipfs/dag'
 import { isRestoredTime, setAttributes } from '../../packages/ctl/src/content/attributes.ts'
 import { jobOf } from '../../packages/ctl/src/sync/job.ts'
@@ -45,6 +46,47 @@ describe('sync from several machines and folders', () => {
     assert.match(peer.warnings.join(), named)
     peer.write('a', 'again')
     await peer.sync(strict)
+  })
+
+  it('keeps the locked files that differ, and syncs the rest', async () => {
+    const { peer, other } = await laptops()
+    peer.locked = ['a', 'b', 'missing', 'sub/d']
+    for (const name of ['a', 'missing', 'c']) peer.write(name, 'new')
+    fs.renameSync(join(peer.source, 'sub'), join(peer.source, 'moved'))
+    assert.deepEqual((await peer.sync()).locked, ['a', 'missing', 'sub/d'])
+    other.write('c', 'new')
+    other.write('moved/d', 'sub/d')
+    assert.equal(peer.root, (await other.sync()).cid)
+    peer.write('sub', 'a file in place of the folder')
+    assert.deepEqual((await peer.sync()).locked, ['a', 'missing', 'sub'])
+    assert.equal((await peer.sync({ breakLocks: true })).locked, undefined)
+    assert.equal(peer.root, (await new Destination().sync({ source: peer.source })).cid)
+  })
+
+  it('keeps a file that is locked during the run, and gives up if the destination itself is locked', async () => {
+    const { peer } = await laptops()
+    const refuse = () => Promise.reject(new ApiError('file-locked', 'it is locked'))
+    peer.beforeSwitch = () => {
+      Object.assign(peer, { locked: ['a'], beforeSwitch() {} })
+      return refuse()
+    }
+    peer.write('a', 'new')
+    assert.deepEqual((await peer.sync()).locked, ['a'])
+    peer.beforeSwitch = refuse
+    await assert.rejects(peer.sync(), { code: 'file-locked' })
+  })
+
+  it('still asks before it overwrites what was saved under a lock that has ended', async () => {
+    const { peer, other, theirs } = await laptops()
+    other.write('a', 'saved')
+    await theirs()
+    peer.locked = ['a']
+    for (const text of ['first', 'second']) {
+      peer.write('b', text)
+      assert.deepEqual((await peer.sync(strict)).locked, ['a'])
+    }
+    peer.locked = undefined
+    await assert.rejects(peer.sync(), /undo that for 1 file: a\./)
   })
 
   it('notices that somebody has put the version before back', async () => {

@@ -32,6 +32,8 @@ export type DifferenceTarget = { readonly base: string | undefined } & (
       readonly check?: boolean
       /** The cluster remembers this name, and `base` returns it. */
       readonly job?: string | undefined
+      /** Overrides the locks of WebDAV clients. @default false */
+      readonly breakLocks?: boolean
     }
   | {
       readonly name: string
@@ -114,7 +116,7 @@ export class DifferenceCalls {
   async send(target: DifferenceTarget, frames: Frames, options: DifferenceOptions = {}): Promise<StoredDifference> {
     const rest = sending(frames, options)
     const exchange = await ('path' in target
-      ? this.#send.exchange(routes.sync, {}, { check: false, job: undefined, ...target }, ...rest)
+      ? this.#send.exchange(routes.sync, {}, { check: false, job: undefined, breakLocks: false, ...target }, ...rest)
       : this.#send.exchange(
           routes.uploadDifference,
           target,

@@ -6,7 +6,7 @@
  */
 
 import { posix } from 'node:path'
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import { confirmAdmitted, readUpload, senderOf } from '@quorate/http'
 import { type CidOptions, IpfsRequestError, type TreeEdit, TreeEditError, type TreeEditErrorCode } from '@quorate/ipfs'
@@ -201,7 +201,8 @@ async function* remove(
       await peer.files.edit(edits, { signal })
       return undefined
     } catch (error) {
-      if (!(error instanceof TreeEditError) && paths.every((path) => path.startsWith('/'))) throw error
+      const isOfPath = error instanceof TreeEditError || errorCode(error) === 'file-locked'
+      if (!isOfPath && paths.every((path) => path.startsWith('/'))) throw error
       return errorMessage(reworded(error, { 'is-a-directory': 'path is a directory, use -r to remove directories' }))
     }
   }

@@ -122,6 +122,8 @@ export interface FileLock {
   readonly isDeep: boolean
   readonly isShared: boolean
   readonly owner: string
+  /** The ID of the access token whose revocation ends the lock. It is empty if the client has used none. */
+  readonly issuer?: string | undefined
   /** The time until it expires. */
   readonly seconds: number
 }
@@ -134,8 +136,16 @@ export type LockRequest =
   /** These two return the lock, if one with this token applies to the path. */
   | { readonly op: 'renew'; readonly token: string; readonly path: string; readonly seconds: number }
   | { readonly op: 'release'; readonly token: string; readonly path: string }
-  /** Ends the locks at and below the path. */
+  /** Ends the locks at and below the path, and returns them. */
   | { readonly op: 'drop'; readonly path: string }
+
+/** Which locks a change may pass. */
+export interface LockRights {
+  /** The tokens of the locks that the sender holds. */
+  readonly lockTokens?: readonly string[] | undefined
+  /** Overrides all locks, without ending them. */
+  readonly breaksLocks?: boolean | undefined
+}
 
 /**
  * Reads and changes one tree. Implemented in `service/src/features/files/`.
@@ -190,7 +200,12 @@ export interface FilesApi {
    * @returns a sentence for each such file, or else for each holder that has no intact copy afterwards
    */
   repair(call?: AbortOptions & { readonly removeLost?: boolean | undefined }): Promise<readonly string[]>
-  /** Reads or changes the locks that the leader keeps for WebDAV. No other operation obeys them. */
+  /** Returns the tree for a sender with these rights. Without them, altering a locked entry gives `file-locked`. */
+  withRights(rights: LockRights): FilesApi
+  /**
+   * Reads or changes the locks of WebDAV clients. A list has no read barrier. A change that the leader has checked
+   * before a lock was taken may still commit, but not after a later change has been answered.
+   */
   locks(request: LockRequest, call?: AbortOptions): Promise<readonly FileLock[]>
   /** Returns `TreeState.keepMs`, without a read barrier. */
   keepMs(call?: AbortOptions): Promise<number>

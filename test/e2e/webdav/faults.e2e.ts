@@ -72,6 +72,11 @@ describe('WebDAV under faults', () => {
     return { If: `(${headers.get('lock-token')})` }
   }
 
+  async function unlock(at: Daemon, path: string, held: { If: string }): Promise<void> {
+    const headers = { 'Lock-Token': held.If.slice(1, -1) }
+    assert.equal((await send(at, token, 'UNLOCK', path, { headers })).status, 204)
+  }
+
   async function assertOnlyAcknowledged(daemons = servers): Promise<void> {
     for (const daemon of daemons) {
       const { entries } = await createClient({ baseUrl: daemon.api, token }).files.list('/')
@@ -86,10 +91,39 @@ describe('WebDAV under faults', () => {
     const held = await lock(client, '/relayed')
     for (const at of [client, ...servers]) assert.equal(await put(at, '/relayed', 'without the token'), 423)
     assert.equal(await put(client, '/relayed', 'second', held), 204)
-    const headers = { 'Lock-Token': held.If.slice(1, -1) }
-    assert.equal((await send(client, token, 'UNLOCK', '/relayed', { headers })).status, 204)
+    await unlock(client, '/relayed', held)
     assert.equal(await put(servers[1]!, '/relayed', 'third'), 204)
     await assertOnlyAcknowledged([client, ...servers])
+  })
+
+  it('keeps a lock through a transfer of leadership and a restart of all peers, against every API', async () => {
+    const held = await lock(servers[1]!, '/file')
+    async function assertLocked(text: string): Promise<void> {
+      for (const at of [client, ...servers]) {
+        const { files } = createClient({ baseUrl: at.api, token })
+        await assert.rejects(files.rm('/file'), { code: 'file-locked', status: 423 })
+        assert.equal(await put(at, '/file', 'without the token'), 423)
+        assert.equal(await put(at, '/file', `${text} at ${at.name}`, held), 204)
+      }
+    }
+    const leader = await leaderOf(servers)
+    await leader.client.peersTransfer()
+    assert.notEqual(await leaderOf(servers), leader)
+    await assertLocked('after the transfer')
+    await Promise.all([client, ...servers].map((peer) => peer.stop()))
+    await Promise.all([client, ...servers].map((peer) => peer.start().ready()))
+    await leaderOf(servers)
+    await assertLocked('after the restart')
+    await unlock(servers[0]!, '/file', held)
+    await assertOnlyAcknowledged()
+  })
+
+  it('refuses a PUT whose file is locked while its body arrives', async () => {
+    const sending = await beginPut(servers[2]!, '/file', true)
+    const held = await lock(servers[1]!, '/file')
+    assert.equal(await sending.finish(), 423)
+    await unlock(servers[1]!, '/file', held)
+    await assertOnlyAcknowledged()
   })
 
   it('changes nothing if the sender dies in the middle of a PUT', async () => {
@@ -105,7 +139,7 @@ describe('WebDAV under faults', () => {
     await assertOnlyAcknowledged()
   })
 
-  it('finishes a PUT at a follower if the leader is killed, and ends the locks', async () => {
+  it('finishes a PUT at a follower if the leader is killed, and keeps the locks', async () => {
     const leader = await leaderOf(servers)
     const others = servers.filter((server) => server !== leader)
     const held = await lock(others[0]!, '/file')
@@ -114,9 +148,10 @@ describe('WebDAV under faults', () => {
     await leader.stop('SIGKILL')
     assert.equal(await atFollower.finish(), 201)
     assert.equal(await atLeader.outcome, 'disconnected')
-    assert.equal(await put(others[0]!, '/file', 'with the old token', held), 412)
-    assert.equal((await send(others[0]!, token, 'LOCK', '/file', { headers: held })).status, 412)
-    assert.equal(await put(others[1]!, '/file', 'second version'), 204)
+    assert.equal(await put(others[0]!, '/file', 'without the token'), 423)
+    assert.equal((await send(others[0]!, token, 'LOCK', '/file', { headers: held })).status, 200)
+    assert.equal(await put(others[1]!, '/file', 'second version', held), 204)
+    await unlock(others[1]!, '/file', held)
     await assertOnlyAcknowledged(others)
 
     await others[1]!.stop('SIGKILL')

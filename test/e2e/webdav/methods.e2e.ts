@@ -3,12 +3,14 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { connect } from 'node:net'
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { after, before, it } from 'node:test'
 import { createClient } from '@quorate/client'
-import { bootstrapCluster, cleanUp, type Daemon, until } from '../support/daemon.ts'
+import { bootstrapCluster, cleanUp, type Daemon, run, until } from '../support/daemon.ts'
 
 const QUOTA = 8_000_000
 let peers: readonly Daemon[]
@@ -203,7 +205,7 @@ it('lists names with any bytes, and a denied file that can be deleted but not re
   assert.equal(await statusOf('DELETE', '/dav/odd/denied'), 204)
 })
 
-it('applies a lock at every peer, to WebDAV clients of the same tree', async () => {
+it('applies a lock at every peer, to every interface of the same tree', async () => {
   await send('MKCOL', '/dav/d')
   const { status, headers, text } = await send('LOCK', '/dav/d/f', {
     at: 1,
@@ -217,10 +219,38 @@ it('applies a lock at every peer, to WebDAV clients of the same tree', async () 
   assert.equal(await statusOf('DELETE', '/dav/d'), 423)
   assert.equal(await statusOf('COPY', '/dav/who', { headers: { Destination: '/dav/d' } }), 423)
   assert.equal(await statusOf('UNLOCK', '/dav/d/f', { as: 'bob', headers: { 'Lock-Token': token } }), 409)
-  await treeOf('ann').write('/d/f', 'by the API')
+  await assert.rejects(treeOf('ann').write('/d/f', 'by the API'), { code: 'file-locked', message: /"<me" for another/ })
+  await assert.rejects(treeOf('ann').mv('/d', '/moved'), { code: 'file-locked' })
+  await treeOf('ann').write('/d/f', 'by the API', { breakLocks: true })
+  assert.equal(await statusOf('PUT', '/dav/d/f'), 423)
   assert.equal(await statusOf('DELETE', '/dav/d', { headers: { If: `</dav/d/f> (${token})` } }), 204)
   assert.equal(await statusOf('MKCOL', '/dav/d'), 201)
   assert.equal(await statusOf('PUT', '/dav/d/f'), 201)
+})
+
+it('keeps a locked file in quorate-ctl, until --break-locks is given or the token is revoked', async () => {
+  const peer = peers[1]!
+  const source = join(peer.folder, 'source')
+  await mkdir(source)
+  const env = { XDG_CACHE_HOME: join(peer.folder, 'cache') }
+  const ctl = (...args: string[]) => run(peer.programs.ctl, ['--host', peer.api, ...args], { env })
+  async function sync(text: string, ...args: string[]) {
+    for (const name of ['open ü', 'other']) await writeFile(join(source, name), text)
+    const { code } = await ctl('sync', ...args, source, '/synced')
+    const read = async (name: string) => (await send('GET', `/dav/synced/${name}`, { as: 'operator' })).text
+    return [code, await read('open%20%C3%BC'), await read('other')]
+  }
+  assert.deepEqual(await sync('1'), [0, '1', '1'])
+  const { token } = await peers[0]!.client.tokenCreate({ role: 'pin' })
+  assert.equal(await statusOf('LOCK', '/dav/synced/open%20%C3%BC', { as: token, body: LOCK }), 200)
+  assert.deepEqual(await sync('22'), [4, '1', '22'])
+  assert.deepEqual(await sync('333', '--break-locks'), [0, '333', '333'])
+  const chmod = ['files', 'chmod', '600', '/synced/open ü']
+  const refused = await ctl(...chmod)
+  assert.match(refused.stdout + refused.stderr, /open ü is locked by .*--break-locks/)
+  assert.equal((await ctl(...chmod, '--break-locks')).code, 0)
+  await peers[0]!.client.tokenRevoke(token.split('_')[1]!)
+  await peer.client.files.rm('/synced', { recursive: true })
 })
 
 it('refuses what it cannot obey, and changes nothing', async () => {

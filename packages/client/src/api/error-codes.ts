@@ -347,6 +347,13 @@ const table = {
       'A path in the tree (the replicated folder behind `/files`) does not have the CID that the request expects, for example in `if-cid`. Nothing was changed.',
     message: 'the path has changed'
   },
+  'file-locked': {
+    status: 423,
+    retryable: false,
+    meaning:
+      'A WebDAV client has [locked](../start/webdav.md#locks) a file or folder that the request would change. `break-locks=true` overrides the lock. Nothing was changed.',
+    message: 'the path is locked'
+  },
   'add-failed': {
     status: 500,
     retryable: false,

@@ -73,6 +73,7 @@ export {
   type FilePairQuery,
   type FileQuery,
   type FindQuery,
+  type LockOverride,
   type MkdirOptions,
   type MoveFileOptions,
   type PlaceFileOptions,

@@ -50,6 +50,8 @@ const syncBase = {
    * has its founding ID.
    */
   tree: s.optional(s.text),
+  /** The paths within the destination that WebDAV clients have locked. Absent if there are none. */
+  locked: s.optional(s.strings()),
   /** The job that has last synced to the destination, and whether the destination still has what that job stored. */
   lastSync: s.optional(s.object('the last sync', { job: s.text, isUnchanged: s.named('unchanged', s.boolean) }))
 }
@@ -121,6 +123,8 @@ const syncReport = {
   touched: s.optional(s.integer),
   /** The files in which the run undoes somebody else's change. Absent if there are none. */
   conflicts: s.optional(s.strings()),
+  /** The paths that differ from the source, but stay as they are because they are locked. Absent if there are none. */
+  locked: s.optional(s.strings()),
   /** Only in a dry run. The path of a folder ends with a slash. */
   changes: s.optional(s.list(s.object('a change', syncChange)))
 }

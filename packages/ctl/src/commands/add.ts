@@ -21,6 +21,7 @@ import type { Context } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
+import { lockFlag } from '../lock-flag.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, requirePrivate, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { openBar, type ProgressBar } from '../progress.ts'
@@ -179,6 +180,7 @@ export const command: Command = {
       type: 'string',
       describe: 'Also put it at this path in the tree, or into this folder if the path ends with a slash. See --no-pin'
     },
+    ...lockFlag,
     wait: { type: 'boolean', describe: 'Wait until enough peers have pinned the content' },
     'allow-fewer-copies': { type: 'boolean', describe: 'Succeed even with fewer copies than the minimum' },
     'wait-timeout': waitFlags['wait-timeout'] as object,
@@ -209,6 +211,8 @@ export const command: Command = {
   run: async (args, context) => {
     const options = readAddFlags(args)
     const toFiles = args.has('to-files') ? args.parsed('to-files', parseTreePath) : undefined
+    const breakLocks = args.flag('break-locks')
+    if (breakLocks && toFiles === undefined) throw new CtlError('option --break-locks needs --to-files')
     const waits = args.flag('wait')
     const timeoutMs = readWaitTimeout(args)
     const unpinned = ['no-pin', 'only-hash'].find((name) => args.flag(name))
@@ -249,7 +253,8 @@ export const command: Command = {
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
       async function* upload(isRepeat: boolean): AsyncGenerator<AddedOutput | 'again'> {
         const open = (how?: { reusesBuffers: boolean }) => openSources(args.operands, walk, { ...how, isRepeat })
-        if (toFiles !== undefined) return yield* client.files.add(toFiles, open(), { ...options, parents: true }, call)
+        if (toFiles !== undefined)
+          return yield* client.files.add(toFiles, open(), { ...options, parents: true, breakLocks }, call)
         if (!mayUseParts(args, options)) return yield* client.add(open(), options, call)
         const isSmall = totalBytes <= ONE_REQUEST_BYTES
         if (isSmall)

@@ -11,6 +11,7 @@ import { type Context, hostsOf } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
+import { lockFlag } from '../lock-flag.ts'
 import { openBar } from '../progress.ts'
 import { secretFlags } from '../secrets.ts'
 import { listPaths } from '../skipped-files.ts'
@@ -52,6 +53,7 @@ export const command: Command = {
       type: 'boolean',
       describe: 'Do not ask. The same as --overwrite-conflicts and --allow-empty with no default limit on deletions'
     },
+    ...lockFlag,
     ...excludeFlags,
     ...secretFlags,
     'delete-excluded': { type: 'boolean', describe: 'Also delete the excluded files from the destination' },
@@ -92,6 +94,7 @@ export const command: Command = {
       checksum,
       dryRun: args.flag('dry-run'),
       force: args.flag('force'),
+      breakLocks: args.flag('break-locks'),
       openBar: quiet ? undefined : (totalBytes) => openBar(context, totalBytes)
     })
     await context.print(syncReportCodec, report, ({ cid, changes = [] }) =>
@@ -110,9 +113,13 @@ export const command: Command = {
       const message = `${path} is up to date, but not all copies are intact: ${problems.join('. ')}. See quorate-ctl doctor`
       throw new CtlError(printable(message), { exitCode: exitCodes.damaged })
     }
-    if (unreadable === 0) return
-    const message = `${counted(unreadable, 'path')} could not be read, so ${printable(path)} keeps what it had there`
-    throw new CtlError(message, { exitCode: exitCodes.incomplete })
+    const gaps = [
+      unreadable > 0 &&
+        `${counted(unreadable, 'path')} could not be read, so ${printable(path)} keeps what it had there`,
+      report.locked &&
+        `${printable(path)} keeps what WebDAV clients have locked: ${listPaths(report.locked)}. Sync again later, or add --break-locks`
+    ].filter(Boolean)
+    if (gaps.length > 0) throw new CtlError(gaps.join('. Also, '), { exitCode: exitCodes.incomplete })
   }
 }
 

@@ -12,6 +12,7 @@ import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { rereading } from '../local-file.ts'
+import { lockFlag } from '../lock-flag.ts'
 import { parseMtime } from '../moments.ts'
 import { isRegularFile, readFile, readVerified } from '../sources.ts'
 import { type FilesCommand, onePath, readBytes, readPath } from './operands.ts'
@@ -19,7 +20,11 @@ import { type FilesCommand, onePath, readBytes, readPath } from './operands.ts'
 const twoPaths = { usage: '<source> <destination>', min: 2, max: 2 }
 const parents = { alias: 'p', type: 'boolean', describe: 'Create missing parent folders' } as const
 const ifCid = {
-  'if-cid': { type: 'string', describe: 'Make the change only if the path has this CID, or with "none" does not exist' }
+  'if-cid': {
+    type: 'string',
+    describe: 'Make the change only if the path has this CID, or with "none" does not exist'
+  },
+  ...lockFlag
 } as const
 const cidFlags = {
   'cid-version': { alias: 'cid-ver', type: 'string', describe: '0 or 1. Default: as in the parent folder' },
@@ -29,10 +34,14 @@ const cidFlags = {
 const printRoot = (context: Context, version: TreeVersion): Promise<void> =>
   context.print(treeVersionCodec, version, ({ root }) => root)
 
-/** Reads `--if-cid`, and adds the signal. */
+/** Reads `--if-cid` and `--break-locks`, and adds the signal. */
 function callOf(args: Arguments, { signal }: Context): FileCondition & { readonly signal: AbortSignal } {
   const parse = (text: string): string => (text === 'none' ? text : parseCid(text))
-  return { ifCid: args.has('if-cid') ? args.parsed('if-cid', parse) : undefined, signal }
+  return {
+    ifCid: args.has('if-cid') ? args.parsed('if-cid', parse) : undefined,
+    breakLocks: args.flag('break-locks'),
+    signal
+  }
 }
 
 const readCreation = (args: Arguments): MkdirOptions => ({
@@ -108,11 +117,12 @@ export const changeCommands: readonly FilesCommand[] = [
     examples: ['files mkdir -p /photos/2026'],
     options: {
       parents: { ...parents, describe: 'Create missing parent folders, and accept a folder that exists' },
-      ...cidFlags
+      ...cidFlags,
+      ...lockFlag
     },
     operands: onePath,
     run: async (args, context) => {
-      const options = { ...readCreation(args), signal: context.signal }
+      const options = { ...readCreation(args), breakLocks: args.flag('break-locks'), signal: context.signal }
       await printRoot(context, await context.client.files.mkdir(readPath(args.operands[0]), options))
     }
   },
@@ -139,7 +149,8 @@ export const changeCommands: readonly FilesCommand[] = [
         type: 'boolean',
         describe: 'Fail if the destination exists, instead of replacing a file'
       },
-      'if-cid': { type: 'string', describe: 'Make the change only if the source has this CID' }
+      'if-cid': { type: 'string', describe: 'Make the change only if the source has this CID' },
+      ...lockFlag
     },
     operands: twoPaths,
     run: async (args, context) => {

@@ -10,6 +10,7 @@ import {
 } from '@quorate/client'
 import { CtlError, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
+import { lockFlag } from '../lock-flag.ts'
 import { parseMoment } from '../moments.ts'
 import { listPaths } from '../skipped-files.ts'
 import { listView, relative } from '../views.ts'
@@ -73,6 +74,7 @@ export const removedCommands: readonly FilesCommand[] = [
       },
       since: { type: 'string', describe: 'Only what was removed since this time, such as 2h or "2026-01-31 14:00"' },
       to: { type: 'string', describe: 'Restore to this path instead' },
+      ...lockFlag,
       force: { type: 'boolean', describe: 'Replace what is there. With --since, undo the overwrites since then' }
     },
     operands: onePath,
@@ -84,6 +86,7 @@ export const removedCommands: readonly FilesCommand[] = [
         sinceMs: timeOf('since'),
         to: args.has('to') ? readPath(args.text('to')) : undefined,
         force: args.flag('force'),
+        breakLocks: args.flag('break-locks'),
         signal
       }
       const result = await client.files.restore(readPath(args.operands[0]), options)

@@ -28,6 +28,8 @@ interface CompareOptions {
   readonly wants: 'blocks' | 'counts' | 'list'
   /** Whether the destination keeps a path that the source lacks. It always keeps the paths that were skipped. */
   readonly keeps?: ((path: string, isFolder: boolean) => boolean) | undefined
+  /** The `paths` that must not change. Those that differ from the source stay, and are added to `kept`. */
+  readonly locked?: { readonly paths: readonly string[]; readonly kept: Set<string> } | undefined
 }
 
 /** An old entry that the source lacks. `parent` returns the folder in which it can stay, if there can be one. */
@@ -48,6 +50,9 @@ export async function compare(
   const lists = options.wants === 'list'
   const keeps = (path: string, isFolder: boolean) =>
     !/(?:^|\/)$/.test(path) && (skipped.has(path) || options.keeps?.(path, isFolder))
+  const { locked } = options
+  const isLocked = (path: string) => locked?.paths.includes(path)
+  const hasLocked = (path: string) => locked?.paths.some((one) => path === '' || one.startsWith(`${path}/`))
   const files: FileChange[] = []
   const folders: Change[] = []
   const blocked: string[] = []
@@ -96,7 +101,11 @@ export async function compare(
     const { cid } = link
     const keep = (): void => (parent ? local.adopt(parent(), name, link) : void blocked.push(path))
     if (keeps(path, false) && keeps(path, true)) return keep()
-    if (added.has(cid) && (added.get(cid) ? options.keeps === undefined : !keeps(path, false)))
+    if (isLocked(path) && !keeps(path, false)) {
+      locked!.kept.add(path)
+      return keep()
+    }
+    if (added.has(cid) && !hasLocked(path) && (added.get(cid) ? options.keeps === undefined : !keeps(path, false)))
       return removeLike(path, link, added.get(cid))
     const node = cid.charCodeAt(0) === 1 && cid.charCodeAt(1) === RAW ? undefined : await previous.open(cid)
     if (keeps(path, node?.type === 'folder')) return keep()
@@ -117,8 +126,13 @@ export async function compare(
     const folder = parent.folders.get(at)
     const path = local.pathOf(parent, parent.names[at]!)
     const node = old && (await previous.open(old.cid))
+    const isOther = old === undefined || (node?.type === 'folder') !== (folder !== undefined)
+    if (isLocked(path) || (isOther && path !== '' && hasLocked(path))) {
+      locked!.kept.add(path)
+      return local.yieldTo(parent, at, old)
+    }
     if (old !== undefined) local.replaced.set(path, old)
-    if (old === undefined || (node?.type === 'folder') !== (folder !== undefined)) {
+    if (isOther) {
       if (old !== undefined) vanished.push({ name: parent.names[at]!, path, link: old, parent: undefined })
       addedTops.push(cid)
       return add(parent, at)

@@ -54,13 +54,23 @@ interface Destination {
 /** The names, separated by slashes, and the CIDs of the entries of each folder. A folder's path ends with a slash. */
 type Version = Map<string, readonly [names: string, cids: readonly string[]]>
 
-function versionOf(local: LocalFolder, folder = local.root, into: Version = new Map()): Version {
-  into.set(local.pathOf(folder, ''), [folder.names.join('/'), folder.cids])
-  for (const inner of folder.folders.values()) versionOf(local, inner, into)
+function versionOf(
+  local: LocalFolder,
+  foreign: ReadonlySet<string>,
+  folder = local.root,
+  into: Version = new Map()
+): Version {
+  const { names, cids } = folder
+  const own =
+    foreign.size === 0 ? cids : cids.map((cid, at) => (foreign.has(local.pathOf(folder, names[at]!)) ? '' : cid))
+  into.set(local.pathOf(folder, ''), [names.join('/'), own])
+  for (const inner of folder.folders.values()) versionOf(local, foreign, inner, into)
   return into
 }
 
 export class LastRuns {
+  /** The files in which this run keeps somebody else's change. They must remain conflicts for the next run. */
+  foreign: ReadonlySet<string> = new Set()
   readonly #run: Omit<Run, 'source' | 'cid'>
   readonly #file: CacheFile<readonly Destination[]>
   readonly #version: CacheFile<Version>
@@ -122,11 +132,19 @@ export class LastRuns {
     return writer === undefined || writer.job === this.#job || (writer.source === source && !isNamed(writer.job))
   }
 
+  /** Returns what to record for a version, so that `hasStored` is false if it has the changes of others. */
+  #recordOf(cid: string): string {
+    return this.foreign.size === 0 ? cid : `${cid} with foreign files`
+  }
+
   /** Must precede the switch, so that a run that is killed or loses its answer is not taken for somebody else. */
   async announce(source: string, cid: string, base: string | undefined): Promise<void> {
     await this.#update(({ pending }) => ({
       latest: { ...this.#run, source, cid },
-      pending: [...pending, { id: this.#run.id, cid, base, writer: { job: this.#job, source } }].slice(-MAX_ITEMS)
+      pending: [
+        ...pending,
+        { id: this.#run.id, cid: this.#recordOf(cid), base, writer: { job: this.#job, source } }
+      ].slice(-MAX_ITEMS)
     }))
   }
 
@@ -137,13 +155,13 @@ export class LastRuns {
     if (at < 0) return
     await Promise.all([
       this.#update((old) => ({
-        stored: cid,
+        stored: this.#recordOf(cid),
         writer: { job: this.#job, source },
         // If this run has changed nothing, the request of an earlier run can still succeed.
         pending: pending.filter((one, index) => index > at || (one.base === cid && one.cid !== cid)),
         mounts: [...old.mounts.filter(([one]) => one !== source), [source, mounts] as const].slice(-MAX_ITEMS)
       })),
-      (stored === cid && this.#version.exists()) || this.#version.write(versionOf(local))
+      (stored === cid && this.#version.exists()) || this.#version.write(versionOf(local, this.foreign))
     ])
   }
 

@@ -231,6 +231,12 @@ export class LocalFolder {
     this.#setUnread(folder, this.#append(folder, name), link)
   }
 
+  /** Replaces an entry of the source with the destination's, or leaves it out if the destination has none. */
+  yieldTo(folder: Folder, at: number, link: Link = UNKNOWN): void {
+    folder.folders.delete(at)
+    this.#setUnread(folder, at, link)
+  }
+
   /** Adds a folder that the source lacks, for entries that must stay. */
   adoptFolder(parent: Folder, name: string): Folder {
     const at = this.#append(parent, name)

@@ -47,6 +47,7 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'>, Consent {
   readonly checksum?: boolean
   readonly dryRun?: boolean
   readonly deleteExcluded?: boolean
+  readonly breakLocks?: boolean
   readonly allowsSecrets?: boolean
   readonly partBytes?: number
   readonly openBar?: ((totalBytes: number) => Promise<ProgressBar>) | undefined
@@ -95,7 +96,7 @@ export async function send(
  * A newer run from another folder, such as a later snapshot, ends this one.
  */
 export async function syncFolder(context: SyncContext, request: SyncRequest): Promise<SyncOutcome> {
-  const { path, options, excludes, checksum = false, dryRun = false, job, partBytes } = request
+  const { path, options, excludes, checksum = false, dryRun = false, breakLocks = false, job, partBytes } = request
   const startedAtMs = Date.now()
   const requests = new Requests(context)
   const realSource = (): string => orUndefined(() => realpathSync(request.source)) ?? request.source
@@ -154,7 +155,9 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       await runs.announce(source, textOf(local.cid), previous)
       hasSentAll = true
     }
-    const target = { path, base: previous, check: checksum, job }
+    const locked = { paths: (!breakLocks && base.locked) || [], kept: new Set<string>() }
+    runs.foreign = new Set()
+    const target = { path, base: previous, check: checksum, breakLocks, job: job as string | undefined }
     const difference = new Difference({
       requests,
       target,
@@ -176,6 +179,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       changed: Math.max(0, counts.changed - local.unsent.changed),
       touched: Math.min(counts.touched, Math.max(0, counts.changed - local.unsent.changed)),
       ...(conflicts.length > 0 && { conflicts }),
+      ...(locked.kept.size > 0 && { locked: [...locked.kept].sort() }),
       ...{ deleted: counts.deleted, moved: counts.moved, scan: local.scan, keepMs, problems }
     })
     try {
@@ -186,7 +190,17 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
         await local.hash()
         if (performance.now() - sinceMs > WORTH_SAVING_MS) await saveCache()
         const keeps = request.deleteExcluded ? undefined : excludes
-        const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
+        const wants = dryRun ? 'list' : 'counts'
+        // Only the first comparison can tell which locked files differ, and in which of them somebody else has saved.
+        const unlocked = await compare(local, difference, { wants, keeps })
+        const found = locked.paths.length === 0 ? unlocked : await compare(local, difference, { wants, keeps, locked })
+        if (locked.kept.size > 0) {
+          const changing = new Set(found.files.map((file) => file.path))
+          const staying = unlocked.files.filter((file) => !changing.has(file.path))
+          runs.foreign = new Set(findConflicts({ ...request, source }, base, runs, staying).conflicts)
+          // The cluster must not record such a version as this job's own either.
+          if (runs.foreign.size > 0) target.job = undefined
+        }
         counts = found.counts
         checkBlocked(found.blocked)
         const mayEmpty = request.allowEmpty || request.force
@@ -205,8 +219,11 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       problems = (await send(difference, local, await request.openBar?.(local.scan.bytes))).problems
     } catch (error) {
       if (errorCode(error) === 'over-quota') await difference.releaseParts()
-      if (errorCode(error) !== 'file-changed' || count === MAX_ATTEMPTS) throw error
+      const isLocked = errorCode(error) === 'file-locked'
+      if (!(isLocked || errorCode(error) === 'file-changed') || count === MAX_ATTEMPTS) throw error
       base = await askBase()
+      // Another attempt helps if a lock was taken during this one, but not if the whole destination is locked.
+      if (isLocked && base.locked?.every((one) => locked.paths.includes(one)) !== false) throw error
       // If only the answer was lost, the destination has what this attempt has sent.
       if (!hasSentAll || checksum || base.cid !== textOf(local.cid)) return undefined
     } finally {

@@ -21,6 +21,9 @@ export const SAFE_DEFAULTS_LEVEL = 17
 /** The level at which the state machine merges a `pin add`, and a waiting request has a claim of its own. */
 export const PIN_REQUESTS_LEVEL = 18
 
+/** The level at which the locks of WebDAV clients are in the log, and bind every change of a tree. */
+export const LOCKS_LEVEL = 18
+
 /** The highest feature level that this release supports. */
 export const SUPPORTED_LEVEL = 18
 

@@ -42,6 +42,7 @@ import { fill, recordsOf } from './store/snapshot-records.ts'
 import { type OnDamagedTable, StateStore } from './store/state-store.ts'
 import type { DenialsState } from './takedown/denials-state.ts'
 import { decodeSyncs, type LastSync, syncsKey } from './trees/last-syncs.ts'
+import type { LockTable } from './trees/lock-table.ts'
 import { decodePurged, purgedKey, type StoredTree, type StoredTrees } from './trees/stored-tree.ts'
 
 export type { PeerRecords } from './state-tables.ts'
@@ -174,6 +175,11 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
   /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
   trees(): StoredTrees {
     return this.#tables.trees()
+  }
+
+  /** Returns the locks of all trees. Only the commands of the log may change them. */
+  locks(): LockTable {
+    return this.#tables.locks()
   }
 
   /** Returns the record of the tree with this lineage, if there is such a tree. */

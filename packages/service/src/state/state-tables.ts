@@ -18,6 +18,7 @@ import { lineageFor } from './pins/marks.ts'
 import { decodePolicy, POLICY_KEY, type StoredPolicy } from './policy/stored-policy.ts'
 import { readKey, scan } from './store/level-store.ts'
 import {
+  LOCKS_PREFIX,
   NAME_PREFIX,
   PEER_PREFIX,
   SERIES_PREFIX,
@@ -27,6 +28,8 @@ import {
   TREE_PREFIX
 } from './store/state-store.ts'
 import { DenialsState } from './takedown/denials-state.ts'
+import { decodeLocks } from './trees/lock-ops.ts'
+import { LockTable } from './trees/lock-table.ts'
 import { decodeTree, type StoredTree, type StoredTrees } from './trees/stored-tree.ts'
 
 /** The replicated records of the members, with the name and addresses that each member has published. */
@@ -62,6 +65,8 @@ export class StateTables {
    * failed write.
    */
   #sessions = new SessionTable()
+  /** Like the sessions, the locks are changed before the batch is written. */
+  #locks = new LockTable()
 
   /** @param store - returns the current database, which a restore replaces */
   constructor(store: () => StateStore) {
@@ -92,6 +97,10 @@ export class StateTables {
 
   trees(): StoredTrees {
     return this.#trees
+  }
+
+  locks(): LockTable {
+    return this.#locks
   }
 
   treeOf(lineage: string): StoredTree | undefined {
@@ -127,6 +136,9 @@ export class StateTables {
     this.#series = new Map(series.map((one) => [one.id, one]))
     this.#fence = await readKey(store.store, FENCE_KEY)
     this.#setPolicy(await readKey(store.store, POLICY_KEY))
+    const locks = new LockTable()
+    for (const record of await readAll(LOCKS_PREFIX, decodeLocks)) locks.set(record.id, record.locks)
+    this.#locks = locks
     const trees = await readAll(TREE_PREFIX, decodeTree)
     this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
     this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
@@ -149,7 +161,8 @@ export class StateTables {
       this.denials.all,
       this.#trees,
       this.#fence,
-      this.#policy
+      this.#policy,
+      this.#locks
     )
   }
 

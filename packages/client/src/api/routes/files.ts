@@ -40,7 +40,12 @@ import {
   wordOf
 } from './query-of.ts'
 
-export interface FileCondition {
+export interface LockOverride {
+  /** Makes the change even if a WebDAV client has locked what it alters. The lock stays. */
+  readonly breakLocks?: boolean | undefined
+}
+
+export interface FileCondition extends LockOverride {
   /**
    * The change fails with `file-changed` unless the path has this CID. `none` demands that the path does not exist. For
    * a move, the condition applies to the source.
@@ -93,7 +98,7 @@ export interface TouchFileOptions extends FileCondition {
   readonly mtimeNsecs?: number | undefined
 }
 
-export interface RestoreFileOptions {
+export interface RestoreFileOptions extends LockOverride {
   /** Selects a version. @default the newest version that differs from the present one */
   readonly removedAtMs?: number | undefined
   /**
@@ -159,17 +164,19 @@ const ifCid = queryOptional(
   (text) => (text === 'none' ? text : parseCid(text)),
   (cid) => cid || 'none'
 )
-const [parents, force] = [queryFlag('parents'), queryFlag('force')]
+const [parents, force, breakLocks] = [queryFlag('parents'), queryFlag('force'), queryFlag('break-locks')]
 const creating = {
   parents,
   cidVersion: integer('cid-version', 0, 1) as Parameter<0 | 1 | undefined>,
   hash: queryOptional('hash', (text) => text.toLowerCase()),
-  ifCid
+  ifCid,
+  breakLocks
 }
 const placing = {
   parents,
   overwrite: queryOptional('overwrite', (text) => wordOf(['file', 'any'] as const, text)),
-  ifCid
+  ifCid,
+  breakLocks
 }
 
 const placeQuery = queryOf<FileQuery & PlaceFileOptions>({ path, ...placing })
@@ -268,12 +275,24 @@ export const fileRoutes = {
   }),
   filesMove: route('POST', '/files/mv', {
     ...changing,
-    query: queryOf<FilePairQuery & MoveFileOptions>({ from, to, noClobber: queryFlag('no-clobber'), ifCid }),
+    query: queryOf<FilePairQuery & MoveFileOptions>({
+      from,
+      to,
+      noClobber: queryFlag('no-clobber'),
+      ifCid,
+      breakLocks
+    }),
     meaning: 'Moves or renames a file or folder in the tree.'
   }),
   filesRemove: route('POST', '/files/rm', {
     ...changing,
-    query: queryOf<FileQuery & RemoveFileOptions>({ path, recursive: queryFlag('recursive'), force, ifCid }),
+    query: queryOf<FileQuery & RemoveFileOptions>({
+      path,
+      recursive: queryFlag('recursive'),
+      force,
+      ifCid,
+      breakLocks
+    }),
     meaning: 'Removes a file or folder from the tree.'
   }),
   filesChmod: route('POST', '/files/chmod', {
@@ -281,7 +300,8 @@ export const fileRoutes = {
     query: queryOf<FileQuery & FileCondition & { readonly mode: number }>({
       path,
       mode: queryText('mode', 'parameter mode invalid', parseFileMode, (mode) => mode.toString(8)),
-      ifCid
+      ifCid,
+      breakLocks
     }),
     meaning: 'Sets the Unix permissions of a file or folder in the tree. `mode` is an octal number, such as `644`.'
   }),
@@ -291,7 +311,8 @@ export const fileRoutes = {
       path,
       mtime: integer('mtime', Number.MIN_SAFE_INTEGER),
       mtimeNsecs: integer('mtime-nsecs', 0, 999_999_999),
-      ifCid
+      ifCid,
+      breakLocks
     }),
     meaning: 'Sets the modification time of a file or folder in the tree.'
   }),
@@ -391,6 +412,7 @@ export const fileRoutes = {
       path,
       removedAtMs: queryOptional('removed-at', (text) => parseTime(text) ?? 0, formatTime),
       to: unlessAbsent(to),
+      breakLocks,
       sinceMs: queryOptional('since', (text) => parseTime(text) ?? 0, formatTime),
       force
     }),

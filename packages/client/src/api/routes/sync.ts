@@ -76,7 +76,7 @@ export const syncRoutes = {
   }),
   sync: route('POST', '/sync', {
     ...forWriters,
-    query: queryOf({ path, base, check: queryFlag('check'), job }),
+    query: queryOf({ path, base, check: queryFlag('check'), job, breakLocks: queryFlag('break-locks') }),
     answer: stored,
     meaning:
       'Completes an [incremental upload](api-sync.md#sending-a-difference). The peer stores the new blocks, waits for their copies, and replaces the content at `path` in the tree with the new version.'

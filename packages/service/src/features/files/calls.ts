@@ -9,9 +9,9 @@ import { after, index } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { list, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, encoded, MAX_CIDS, nothing, peerId } from '../../cluster/rpc/schemas.ts'
+import { LOCK_LIMITS } from '../../state/trees/lock-table.ts'
 import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 import { lastSync, MAX_CHANGE_LENGTH, verdict } from './change.ts'
-import { LOCK_LIMITS } from './lock-table.ts'
 
 /** The name of an owner, or '' for the operators' tree. */
 const tree = z.string().regex(/^(?:[a-z0-9][a-z0-9_.-]{0,63})?$/)
@@ -88,6 +88,7 @@ const lock = z.object({
   isDeep: z.boolean(),
   isShared: z.boolean(),
   owner: z.string().max(LOCK_LIMITS.ownerCharacters),
+  issuer: z.string().max(64).optional(),
   seconds: count
 })
 const request = z.discriminatedUnion('op', [
@@ -99,7 +100,7 @@ const request = z.discriminatedUnion('op', [
 ])
 const locks = z.array(lock).readonly()
 
-/** The reads of `TreeLink`, and its locks, which are not in the log either. */
+/** The reads of `TreeLink`, and its locks. */
 export const treeReads = {
   read: value(
     'Trees.read',
@@ -110,7 +111,7 @@ export const treeReads = {
   ),
   list: list('Trees.list', 'list the trees', [], { after }, record),
   plan: value('Trees.plan', 'choose holders', [{ tree }], { after, isPublic: z.boolean().optional() }, placement),
-  locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], {}, { locks }),
+  locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], { after: after.optional() }, { locks }),
   purged: value('Trees.purged', 'read a tree', [{ tree }], { after }, { purged })
 }
 

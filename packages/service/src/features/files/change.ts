@@ -7,7 +7,7 @@ import { errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type CidString, ConsensusUnavailableError, isJobName } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import { type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
-import type { TreeCopies, TreeVersion } from '@quorate/ports'
+import type { LockRights, TreeCopies, TreeVersion } from '@quorate/ports'
 import * as z from 'zod'
 import { asApiError } from '../../client-role/server-link.ts'
 import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
@@ -22,7 +22,7 @@ export const MAX_CHANGE_LENGTH = 1_000_000
 /** Maximum size of the content that travels inside a change. */
 export const SMALL_WRITE_BYTES = 64 * 1024
 
-export interface Change {
+export interface Change extends LockRights {
   /** A write with its content (`small-writes.ts`), which is applied before `edits`. */
   readonly small?: (WriteOptions & { readonly base64: string }) | undefined
   /**
@@ -45,7 +45,7 @@ export interface Change {
   readonly maxFreedBytes?: number | undefined
   /** The size of the blocks that were stored for this change without a temporary claim. */
   readonly arrivedBytes?: number | undefined
-  /** Set for the cluster's own changes, which keep no removed file and ignore the quota and the deny list. */
+  /** Set for the cluster's own changes, which keep no removed file and ignore quota, deny list and locks. */
   readonly isRewrite?: boolean | undefined
   /** Set if `removed` deletes the buckets whose time has passed. */
   readonly isExpiry?: boolean | undefined
@@ -127,6 +127,8 @@ const change = z.object({
   arrivedBytes: count.optional(),
   isRewrite: flag,
   isExpiry: flag,
+  lockTokens: z.array(z.string()).optional(),
+  breaksLocks: flag,
   synced: z.string().optional(),
   lastSync: lastSync.optional()
 })

@@ -4,10 +4,12 @@ import { errorCode } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsBlock, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import { importWriteData, type ThreadEditor } from '@quorate/ipfs/edit'
+import type { FileLock } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
+import { locksInTheWay, watchLocked } from './lock-check.ts'
 import type { Peer } from './needs.ts'
 import type { PurgedEntry } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
@@ -18,6 +20,8 @@ import { openEditor, readBlock } from './tree-reader.ts'
 export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
   /** How long deleted and overwritten files are kept. */
   readonly keepMs: number
+  /** Returns the locks that the tree has now. @default none */
+  readonly locks?: () => readonly FileLock[]
 }
 
 export async function openDraft(
@@ -138,8 +142,9 @@ export async function openDraft(
     },
 
     async apply(whole, batch) {
+      const locks = locksInTheWay(whole, parts.locks?.() ?? [])
       // A new file always alters the tree and replaces nothing, so its folders need not be encoded to find that out.
-      if (whole === creation && roots !== undefined) {
+      if (whole === creation && roots !== undefined && locks.length === 0) {
         await edit(whole, batch)
         hasCreated = true
         return true
@@ -149,7 +154,9 @@ export async function openDraft(
       const hasLost = lostRoots.length > 0 || change.from !== undefined
       if (roots === undefined || hasLost) reopen(before)
       try {
+        const checkLocks = await watchLocked(files, locks)
         const gone = await edit(change, batch)
+        await checkLocks()
         const isUntouched = before.removed === EMPTY_FOLDER && keepMs === 0 && !change.removed?.length
         roots = { files: await rootOf(files), removed: isUntouched ? EMPTY_FOLDER : await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)

@@ -29,9 +29,7 @@ export const textOf = (cid: Packed): CidString => cidText(unpackCid(cid))
 
 export const childPath = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
-/** Whether `path` is `folder`, or is inside it. */
-export const isWithin = (path: string, folder: string): boolean =>
-  folder === '/' || (path.startsWith(folder) && (path.length === folder.length || path[folder.length] === '/'))
+export { isWithin } from '../../state/trees/tree-paths.ts'
 
 /** Returns the names that lead from a folder to a clean path within it. */
 export const namesBelow = (folder: string, path: string): string[] =>

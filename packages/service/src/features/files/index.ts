@@ -6,7 +6,7 @@
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
  * - `save-versions.ts` keeps deleted and overwritten files, and `upkeep.ts` lets them expire.
  * - `history.ts` finds the versions of a path, `removed-list.ts` lists them, and `purge.ts` deletes them.
- * - `webdav/` serves the trees over WebDAV, and `lock-table.ts` keeps its locks.
+ * - `webdav/` serves the trees over WebDAV. `local-locks.ts` takes its locks, and `lock-check.ts` enforces them.
  * - `published-search.ts` finds the public pins that share blocks with a private tree.
  * - `rollback.ts` takes a lost tree back to an older version, without the files that `left-out.ts` lists.
  */
@@ -24,6 +24,7 @@ import { awaitMinimum, leaseVersion } from './copies.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
+import { bindingLocks } from './local-locks.ts'
 import { LocalTrees } from './local-trees.ts'
 import { answerSearches } from './lost-files.ts'
 import type { Peer, Server } from './needs.ts'
@@ -104,7 +105,8 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
     }),
     draft(tree, signal) {
       const keepMs = tree.keepMs ?? peer.policy.keepRemovedMs
-      return openDraft({ connector, denyList, keepMs }, tree, signal)
+      const locks = () => bindingLocks(server.state, tree.id)
+      return openDraft({ connector, denyList, keepMs, locks }, tree, signal)
     },
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)

@@ -25,7 +25,7 @@ export interface TreeLink {
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void>
   /** Returns the list of the tree's purged files (`purged-files.ts`), if it has one. */
   purged(tree: string, call: AbortOptions): Promise<Uint8Array | undefined>
-  /** Takes a request for locks to the leader. */
+  /** Lists locks, or takes a change of them to the leader. */
   locks(tree: string, request: LockRequest, call: AbortOptions): Promise<readonly FileLock[]>
   /** Takes a change to the leader, and repeats it if the leader changes. */
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict>

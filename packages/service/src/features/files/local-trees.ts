@@ -31,7 +31,7 @@ import {
 import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
 import type { TreeHolders } from './holders.ts'
 import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
-import { LockTable } from './lock-table.ts'
+import { LocalLocks } from './local-locks.ts'
 import { answerSearches } from './lost-files.ts'
 import type { TreeQueue } from './queue.ts'
 
@@ -47,12 +47,13 @@ export interface LocalTreesComponents
 export class LocalTrees implements TreeLink {
   readonly #parts: LocalTreesComponents
   readonly #admission = new Admission()
-  readonly #locks = new LockTable()
+  readonly #locks: LocalLocks
   /** The calls to the leader that are running, each with the leader that it has asked. */
   readonly #forwarded = new Map<AbortController, PeerIdString>()
 
   constructor(components: LocalTreesComponents) {
     this.#parts = components
+    this.#locks = new LocalLocks(components)
   }
 
   /** Registers the handlers of the calls. */
@@ -92,7 +93,7 @@ export class LocalTrees implements TreeLink {
    */
   onLeader(): void {
     const leader = this.#parts.consensus.leader()
-    if (leader !== this.#parts.id) this.#locks.clear()
+    if (leader !== this.#parts.id) this.#locks.endTerm()
     for (const [call, asked] of this.#forwarded)
       if (leader !== undefined && leader !== asked) call.abort(new LeaderReplacedError(asked, leader))
   }
@@ -209,8 +210,10 @@ export class LocalTrees implements TreeLink {
 
   async locks(tree: string, request: LockRequest, call: AbortOptions): Promise<readonly FileLock[]> {
     const { id, rpc, consensus } = this.#parts
+    const known = this.#locks.read(tree, request)
+    if (known !== undefined) return known
     return await consensus.withLeader('use the locks of a tree', call, async (leader, signal) => {
-      if (leader === id) return this.#locks.apply(tree, request, performance.now())
+      if (leader === id) return await this.#locks.lead(tree, request, { signal })
       return await this.#whileItLeads(leader, signal, async (either) => {
         return (await rpc.call(leader, treeReads.locks, { tree, request }, { signal: either })).locks
       })

@@ -34,6 +34,7 @@ import { fileStatOf, listingOf } from '../../api/rest/content-listing.ts'
 import type { ContentReader, OpenContent, ReadRequest } from '../../api/rest/content-reader.ts'
 import { uploadRoute, withEnoughCopies } from '../../api/rest/routes/add.ts'
 import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
+import { filesFor } from './files-for.ts'
 import { NameSearch } from './name-search.ts'
 import { cleanPath } from './removed-files.ts'
 import { syncRoutes } from './sync-routes.ts'
@@ -46,7 +47,7 @@ export function fileRoutes(
   parts: DeniedPathsComponents & { readonly peer: ClusterPeer },
   reader: ContentReader
 ): void {
-  const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(parts.peer, sender).files
+  const filesOf = (call: AnyCall): FilesApi => filesFor(parts.peer, call)
   syncRoutes(server, parts)
   webdavRoutes(server, parts.peer, reader)
 

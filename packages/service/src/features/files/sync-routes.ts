@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { ApiError, BadRequestError, type CidString, routes, syncLimits } from '@quorate/client/api'
-import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
+import type { Call, DeniedPathsComponents, RouteServer } from '@quorate/http'
 import { cidText, inlineBytes, parseCid } from '@quorate/ipfs/dag'
 import { editInThread } from '@quorate/ipfs/edit'
 import type { ClusterPeer, FilesApi } from '@quorate/ports'
@@ -11,7 +11,12 @@ import { type FrameGroups, framesRoute, isWorkingOn } from '../../api/rest/frame
 import { Difference } from '../../content/upload/difference.ts'
 import { checkParts, keptOf, storePart } from '../../content/upload/parts.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
+import { isWithin } from '../../state/trees/tree-paths.ts'
+import { filesFor } from './files-for.ts'
+import { namesBelow } from './folders.ts'
+import { pathOfLock } from './lock-check.ts'
 import { cleanPath } from './removed-files.ts'
+import { encodePath } from './webdav/headers.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 type Target = { readonly path: string; readonly base: CidString | undefined }
@@ -20,7 +25,7 @@ export function syncRoutes(
   server: RouteServer,
   { peer, denyList }: DeniedPathsComponents & { readonly peer: ClusterPeer }
 ): void {
-  const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(peer, sender).files
+  const filesOf = (call: AnyCall): FilesApi => filesFor(peer, call)
   const replacing = new Set<string>()
   let clusterKey: string | undefined
 
@@ -84,11 +89,14 @@ export function syncRoutes(
     using upload = parts.length === 0 ? undefined : await filesOf(call).upload({ signal })
     const keepMs = await filesOf(call).keepMs({ signal })
     const tree = await treeIdOf(call)
+    const locks = await filesOf(call).locks({ op: 'list', paths: [encodePath(path)] }, { signal })
+    const below = locks.map(pathOfLock).filter((one) => one !== path && isWithin(one, path))
     return {
       ...(tree !== undefined && { tree }),
       keepMs,
       ...(link && { cid: link.cid }),
       ...(lastSync && { lastSync }),
+      ...(below.length > 0 && { locked: below.map((one) => namesBelow(path, one).join('/')) }),
       parts: upload === undefined ? [] : await keptOf(upload, parts),
       ...(owner?.quotaBytes ? { roomBytes: Math.max(0, owner.quotaBytes - owner.bytes) } : {})
     }

@@ -19,6 +19,7 @@ import type {
   EditsFor,
   FilesApi,
   LockRequest,
+  LockRights,
   OwnedContent,
   RemovedFile,
   RestoreFileOptions,
@@ -81,11 +82,17 @@ const versionOf = ({ root, revision }: TreeVersion): TreeVersion => ({ root, rev
 export class TreeFiles implements FilesApi {
   readonly #parts: TreeFilesComponents
   readonly #tree: string
+  readonly #rights: LockRights
 
   /** @param tree - the name of an owner, or '' for the operators' tree */
-  constructor(components: TreeFilesComponents, tree: string) {
+  constructor(components: TreeFilesComponents, tree: string, rights: LockRights = {}) {
     this.#parts = components
     this.#tree = tree
+    this.#rights = rights
+  }
+
+  withRights(rights: LockRights): TreeFiles {
+    return new TreeFiles(this.#parts, this.#tree, rights)
   }
 
   get #owned(): OwnedContent | undefined {
@@ -97,7 +104,8 @@ export class TreeFiles implements FilesApi {
     const { link } = this.#parts
     this.#parts.refuseIfReadOnly()
     const { revision: since } = await link.read(this.#tree, false, call)
-    const request = { id: randomUUID(), since, isRepeat: false, tree: this.#tree, change: encodeChange(change) }
+    const text = encodeChange({ ...change, ...this.#rights })
+    const request = { id: randomUUID(), since, isRepeat: false, tree: this.#tree, change: text }
     return resultOf(await link.change(request, call))
   }
 
@@ -379,6 +387,7 @@ export class TreeFiles implements FilesApi {
   }
 
   locks(request: LockRequest, call: AbortOptions = {}): ReturnType<FilesApi['locks']> {
+    if (request.op !== 'list') this.#parts.refuseIfReadOnly()
     return this.#parts.link.locks(this.#tree, request, call)
   }
 

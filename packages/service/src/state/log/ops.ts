@@ -32,6 +32,7 @@ import { writeRemoval } from '../pins/removed-pin.ts'
 import { policyCommands } from '../policy/stored-policy.ts'
 import { eraseCommands } from '../takedown/erase-ops.ts'
 import { type DenialErrorCode, denialCommands } from '../takedown/stored-denial.ts'
+import { lockCommands } from '../trees/lock-ops.ts'
 import { treeCommands } from '../trees/tree-ops.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
@@ -126,6 +127,7 @@ export const COMMANDS = {
   ...denialCommands,
   ...eraseCommands,
   ...treeCommands,
+  ...lockCommands,
   ...policyCommands,
   /** See `fence.ts`. */
   fence: codec.struct({ to: codec.varint })
@@ -355,7 +357,8 @@ export const KIND = {
   'owner-count': 60,
   'privacy-begin': 61,
   'policy-set': 70,
-  'tree-public': 62
+  'tree-public': 62,
+  'tree-lock': 120
 } as const
 
 /**

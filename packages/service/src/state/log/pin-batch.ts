@@ -45,6 +45,8 @@ import { DenialWrites } from '../takedown/denial-writes.ts'
 import { performErase } from '../takedown/erase-writes.ts'
 import type { StoredDenials } from '../takedown/stored-denial.ts'
 import { syncsKey } from '../trees/last-syncs.ts'
+import { encodeLocks, locksKey } from '../trees/lock-ops.ts'
+import { LockTable } from '../trees/lock-table.ts'
 import type { StoredTrees } from '../trees/stored-tree.ts'
 import type { BatchAccess } from './batch-access.ts'
 import { FENCE_KEY, moveFence } from './fence.ts'
@@ -81,9 +83,10 @@ export class PinBatch {
 
   readonly #access: BatchAccess
   readonly #sessions: SessionTable
+  readonly #locks: LockTable
   readonly #digestHead = Buffer.alloc(7)
 
-  /** The `sessions` table that is passed in is not copied. Applying a command modifies it directly. */
+  /** The tables `sessions` and `locks` are not copied. Applying a command modifies them directly. */
   constructor(
     { pinCount, digest }: Totals,
     peers: Map<PeerIdString, PeerRecord>,
@@ -95,7 +98,8 @@ export class PinBatch {
     denials: StoredDenials = new Map(),
     trees: StoredTrees = new Map(),
     fence?: Uint8Array,
-    policy?: Uint8Array
+    policy?: Uint8Array,
+    locks = new LockTable()
   ) {
     if (policy !== undefined) this.#values.set(POLICY_KEY, policy)
     if (fence !== undefined) this.#values.set(FENCE_KEY, fence)
@@ -117,6 +121,7 @@ export class PinBatch {
     this.#tokensBefore = tokens
     this.names = names
     this.#sessions = sessions
+    this.#locks = locks
   }
 
   get fence(): Uint8Array | undefined {
@@ -238,6 +243,8 @@ export class PinBatch {
       case 'tree-keep':
       case 'tree-public':
         return this.pins.trees.perform(index, operation)
+      case 'tree-lock':
+        return this.#changeLocks(index, operation)
       case 'privacy-begin':
         this.pins.trees.beginPrivacy(index, operation.beganAtMs)
         return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
@@ -283,6 +290,14 @@ export class PinBatch {
       case 'error':
         return this.#refused(index, operation.code, operation.message)
     }
+  }
+
+  #changeLocks(index: number, { tree, change, nowMs }: DecodedOperation & { kind: 'tree-lock' }): CommandOutcome {
+    for (const id of this.#locks.apply(tree, change, { nowMs, tokens: this.tokens })) {
+      const locks = this.#locks.stored(id)
+      this.#set(locksKey(id), locks.length === 0 ? undefined : encodeLocks(id, locks))
+    }
+    return this.#done(index, { ok: true, kind: 'batch' }, this.#values.get(locksKey(tree)) ?? NOTHING)
   }
 
   #recordPeer(index: number, kind: Parameters<typeof nextPeerRecord>[0], given: PeerRecord): CommandOutcome {

@@ -7,8 +7,8 @@
  * 2. The records, each a kind byte followed by length-prefixed bytes. They come in this order: pins by the bytes of
  *    their CIDs, peer records by peer ID, session records by key, access tokens by ID, trash entries by CID, the IDs of
  *    revoked tokens, IPNS names by ID, series by ID, owners by name, the owners' records by owner and CID, denials by
- *    multihash, the lists of erased blocks, trees, their purged files, the fence, the policy, and the last syncs.
- *    A session record consists of a length-prefixed key and a value.
+ *    multihash, the lists of erased blocks, trees, their purged files, the fence, the policy, the last syncs, and
+ *    the locks. A session record consists of a length-prefixed key and a value.
  * 3. The trailer: the kind byte 0, followed by the numbers of pins, peer records and session records as varints. Each
  *    further kind adds its number only if it has any records.
  *
@@ -49,7 +49,8 @@ export const RECORD_KINDS = [
   'purged',
   'fence',
   'policy',
-  'syncs'
+  'syncs',
+  'locks'
 ] as const
 /** The trailer always has the numbers of the first three kinds, and the others only if they are not zero. */
 const inTrailer = (counts: readonly number[]): number[] => counts.filter((count, at) => at < 3 || count > 0)

@@ -21,6 +21,7 @@ import { decodePolicy, POLICY_KEY } from '../policy/stored-policy.ts'
 import { chunkKey, decodeChunk } from '../takedown/erase-ops.ts'
 import { decodeDenial, hashOfCid } from '../takedown/stored-denial.ts'
 import { decodeSyncs, syncsKey } from '../trees/last-syncs.ts'
+import { decodeLocks, locksKey } from '../trees/lock-ops.ts'
 import { decodePurged, decodeTree, purgedKey, treeKey } from '../trees/stored-tree.ts'
 import { type LevelSnapshot, scan } from './level-store.ts'
 import { RECORD_KINDS, readSnapshot, type StoredRecord } from './snapshot-format.ts'
@@ -28,6 +29,7 @@ import {
   DENIAL_PREFIX,
   ERASED_PREFIX,
   FENCE_PREFIX,
+  LOCKS_PREFIX,
   NAME_PREFIX,
   OWNED_PREFIX,
   OWNER_PREFIX,
@@ -100,6 +102,7 @@ const STORAGE: Record<Exclude<StoredRecord['kind'], 'session'>, Storage> = {
   tree: { prefix: TREE_PREFIX, keysOf: (value) => [treeKey(decodeTree(value).id)] },
   purged: { prefix: PURGED_PREFIX, keysOf: (value) => [purgedKey(decodePurged(value).id)] },
   syncs: { prefix: SYNCS_PREFIX, keysOf: (value) => [syncsKey(decodeSyncs(value).id)] },
+  locks: { prefix: LOCKS_PREFIX, keysOf: (value) => [locksKey(decodeLocks(value).id)] },
   fence: {
     prefix: FENCE_PREFIX,
     keysOf: (value) => {

@@ -7,6 +7,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { ApiError, NoLeaderError } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsConnector, type TreeEdit } from '@quorate/ipfs'
 import { DenyList, parseCid } from '@quorate/ipfs/dag'
+import type { FileLock } from '@quorate/ports'
 import { OutcomeUnknownError } from '@quorate/raft'
 import { CID } from 'multiformats/cid'
 import {
@@ -52,6 +53,7 @@ class Cluster {
   keepMs = 0
   hasLeases = false
   recordsJobs = true
+  locks: FileLock[] = []
   readonly jobs: string[] = []
   fence = 0
   holds = 0
@@ -134,7 +136,11 @@ class Cluster {
         measure: (cid) => this.#step('measure').then(async () => (await this.names(cid)).length)
       },
       draft: (tree, signal) =>
-        openDraft({ connector, denyList: { get: () => DenyList.empty }, keepMs: this.keepMs }, tree, signal),
+        openDraft(
+          { connector, denyList: { get: () => DenyList.empty }, keepMs: this.keepMs, locks: () => this.locks },
+          tree,
+          signal
+        ),
       refuseDenied: ({ edits = [] }) => {
         if (edits.some(({ path }) => this.denied.has(path))) throw new ApiError('content-denied', 'it is denied')
       },
@@ -159,6 +165,63 @@ class Cluster {
     return this.queue
   }
 }
+
+describe('the locks of a tree', () => {
+  const write = (path: string, text = 'new'): Change => ({
+    small: { path, create: true, parents: true, truncate: true, base64: btoa(text) }
+  })
+  const edit = (one: TreeEdit): Change => ({ edits: [one] })
+  const lock = (path: string, more = {}): FileLock => ({
+    ...{ token: path, path, isDeep: false, isShared: false, owner: '<D:href>Ann &amp; Co</D:href>', seconds: 90 },
+    ...more
+  })
+
+  it('refuse every change that alters a locked file, and no other', async (context) => {
+    const cluster = new Cluster(context)
+    for (const path of ['/d/a b', '/e/a b', '/a b']) await cluster.send(write(path, path))
+    cluster.locks = [lock('/d/a%20b')]
+    const { revision } = cluster.tree
+    const refused = [
+      write('/d/a b'),
+      write('/e/..//d/a b'),
+      { ...write('/d/a b'), lockTokens: ['other'] },
+      edit({ op: 'rm', path: '/d', force: true }),
+      edit({ op: 'mv', from: '/d/a b', path: '/moved' }),
+      edit({ op: 'mv', from: '/d', path: '/moved' }),
+      edit({ op: 'cp', from: '/a b', path: '/d/', overwrite: 'file' }),
+      edit({ op: 'cp', from: '/e', path: '/d', overwrite: 'any' }),
+      edit({ op: 'chmod', path: '/d/a b', mode: 0o600 })
+    ]
+    for (const change of refused)
+      await assert.rejects(cluster.send(change), {
+        code: 'file-locked',
+        message: /^\/d\/a b is locked by the WebDAV client "Ann & Co" for another 1m30s.*--break-locks/
+      })
+    assert.equal(cluster.tree.revision, revision)
+    const allowed = [
+      write('/d/other'),
+      edit({ op: 'cp', from: '/d', path: '/copy' }),
+      write('/copy/more'),
+      edit({ op: 'cp', from: '/copy', path: '/d', overwrite: 'any' }),
+      { ...write('/d/a b', 'holder'), lockTokens: ['/d/a%20b'] },
+      { ...write('/d/a b', 'forced'), breaksLocks: true },
+      { ...edit({ op: 'rm', path: '/d/a b' }), isRewrite: true }
+    ]
+    for (const change of allowed) assert.equal((await cluster.send(change)).isCommitted, true)
+  })
+
+  it('protect all of a folder or only its names, also within a batch', async (context) => {
+    const cluster = new Cluster(context)
+    for (const path of ['/deep/f', '/flat/f']) await cluster.send(write(path, 'old'))
+    const shared = { isDeep: true, isShared: true }
+    cluster.locks = [lock('/deep', shared), lock('/deep', { ...shared, token: 'second' }), lock('/flat')]
+    const sent = ['/flat/f', '/flat/new', '/deep/new', '/deep/f', '/free'].map((path) => cluster.send(write(path)))
+    sent.push(cluster.send({ ...write('/deep/own'), lockTokens: ['second'] }))
+    assert.deepEqual(await outcomes(sent), ['ok', 'file-locked', 'file-locked', 'file-locked', 'ok', 'ok'])
+    const editor = openEditor(cluster.connector, cluster.tree.current!.root, never)
+    assert.deepEqual([(await editor.namesAt('/deep')).sort(), await editor.namesAt('/flat')], [['f', 'own'], ['f']])
+  })
+})
 
 describe('the queue of a tree', () => {
   it('records the job of a sync only with its change, and only at the feature level', async (context) => {

@@ -1,11 +1,10 @@
-/** Tests the parsers of WebDAV's headers, and the table of locks. */
+/** Tests the parsers of WebDAV's headers. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { codeOf } from '@quorate/http'
 import * as fc from 'fast-check'
-import { LOCK_LIMITS, LockTable } from '../../../src/features/files/lock-table.ts'
 import { encodePath, parseIf, parseSeconds, pathOfUrl } from '../../../src/features/files/webdav/headers.ts'
 
 describe('the headers of WebDAV', () => {
@@ -73,36 +72,5 @@ describe('the headers of WebDAV', () => {
         }
       })
     )
-  })
-})
-
-describe('the locks of a leader', () => {
-  const take = (table: LockTable, token: string, path: string, more = {}, nowMs = 0, tree = 'ann') => {
-    const lock = { token, path, isDeep: true, isShared: false, owner: '', seconds: 10, ...more }
-    return table.apply(tree, { op: 'take', lock }, nowMs)[0]?.token
-  }
-
-  it('conflict above and below, but only in the same tree and until they expire', () => {
-    const table = new LockTable()
-    assert.equal(take(table, 'a', '/d/e'), 'a')
-    assert.equal(take(table, 'a', '/d/e'), 'a')
-    for (const path of ['/', '/d', '/d/e', '/d/e/f']) assert.equal(take(table, 'b', path, { isShared: true }), 'a')
-    assert.equal(take(table, 'b', '/d', { isDeep: false }), 'b')
-    assert.equal(take(table, 'c', '/d/ef'), 'c')
-    assert.equal(take(table, 'd', '/d/e', {}, 0, 'bob'), 'd')
-    assert.deepEqual(table.apply('bob', { op: 'release', token: 'a', path: '/d/e' }, 0), [])
-    assert.equal(table.apply('ann', { op: 'renew', token: 'c', path: '/d/ef', seconds: 1e9 }, 0)[0]?.seconds, 3600)
-    assert.equal(take(table, 'e', '/d/e', {}, 10_000), 'e')
-    assert.equal(take(table, 'f', '/d/ef', {}, 10_000), 'c')
-  })
-
-  it('are limited for each tree and for all together, and make room when they expire', () => {
-    const table = new LockTable()
-    const owner = 'x'.repeat(LOCK_LIMITS.treeBytes / 2)
-    assert.equal(take(table, 'a', '/a', { owner }), 'a')
-    assert.equal(take(table, 'b', '/b', { owner }), undefined)
-    const trees = Array.from({ length: 500 }, (_, at) => take(table, 'a', '/a', { owner }, 0, `tree${at}`))
-    assert.equal(trees.indexOf(undefined), Math.floor(LOCK_LIMITS.bytes / (owner.length + 258)) - 1)
-    assert.equal(take(table, 'a', '/a', { owner }, 61_000, 'late'), 'a')
   })
 })

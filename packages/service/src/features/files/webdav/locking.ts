@@ -1,11 +1,11 @@
-/** The methods LOCK and UNLOCK. The leader keeps the locks in `lock-table.ts`. */
+/** The methods LOCK and UNLOCK. The locks are in `state/trees/lock-table.ts`. */
 
 import { randomUUID } from 'node:crypto'
 import { escapeXml } from '@quorate/base/xml'
 import { ApiError, BadRequestError } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { FileLock } from '@quorate/ports'
-import { LOCK_LIMITS } from '../lock-table.ts'
+import { LOCK_LIMITS } from '../../../state/trees/lock-table.ts'
 import { encodePath } from './headers.ts'
 import { childOf, type DavRequest, refusal } from './request.ts'
 import { timeNow } from './writing.ts'
@@ -35,7 +35,7 @@ const bodyFor = (request: DavRequest, lock: FileLock): string =>
   `<D:prop xmlns:D="DAV:"><D:lockdiscovery>${describeLock(request, lock)}</D:lockdiscovery></D:prop>`
 
 export async function lock(request: DavRequest): Promise<void> {
-  const { path, files, signal } = request
+  const { path, signal } = request
   const info = await request.body('lockinfo')
   if (info === undefined) return await renew(request)
   const [scope, type, named] = ['lockscope', 'locktype', 'owner'].map((name) => childOf(info, name))
@@ -51,20 +51,25 @@ export async function lock(request: DavRequest): Promise<void> {
   await request.check(new Map([[path, found]]), found === undefined ? [{ path, isWhole: true }] : [])
   const asked = { token: `opaquelocktoken:${randomUUID()}`, path: encodePath(path), owner, isDeep }
   const isShared = childOf(scope, 'shared') !== undefined
-  const [taken] = await request.locks({ op: 'take', lock: { ...asked, isShared, seconds: secondsOf(request) } })
+  const [issuer, seconds] = [request.sender?.tokenId ?? '', secondsOf(request)]
+  const [taken] = await request.locks({ op: 'take', lock: { ...asked, isShared, issuer, seconds } })
   if (taken === undefined) throw refusal(507, 'this tree has too many locks. Unlock some, or let them expire')
   if (taken.token !== asked.token) throw refusal(423, `${taken.path} is locked by another WebDAV client`)
-  if (found === undefined) {
-    const after = [{ op: 'touch', path, mtime: timeNow() }] as const
-    await files
-      .write(ReadableStream.from([]), { path, create: true, ifCid: '' }, { signal, after })
-      .catch(async (error: unknown) => {
-        // Somebody else has just created the file, which the lock then protects.
-        if (codeOf(error) === 'file-changed') return
-        await request.locks({ op: 'release', token: asked.token, path: asked.path }).catch(() => undefined)
-        throw error
-      })
-  }
+  const files = request.files.withRights({ lockTokens: [...request.tokens, asked.token] })
+  const after = [{ op: 'touch', path, mtime: timeNow() }] as const
+  // The leader may have checked a change before this lock existed. Even an empty change waits until that one has
+  // committed, so nobody else alters the entry after the client has its answer.
+  const passing =
+    found === undefined
+      ? files.write(ReadableStream.from([]), { path, create: true, ifCid: '' }, { signal, after })
+      : files.edit([], { signal })
+  await passing.catch(async (error: unknown) => {
+    // Somebody else has just created the file, which the lock then protects.
+    if (codeOf(error) === 'file-changed') return
+    // The client never learns the token, so the lock must also end if the client has left.
+    await files.locks({ op: 'release', token: asked.token, path: asked.path }).catch(() => undefined)
+    throw error
+  })
   request.answer(found === undefined ? 201 : 200, { 'Lock-Token': `<${taken.token}>` }, bodyFor(request, taken))
 }
 

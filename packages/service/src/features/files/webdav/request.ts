@@ -12,8 +12,8 @@ import type { ClusterPeer, FileLock, FilesApi, LockRequest, TreeVersion } from '
 import type { FastifyReply } from 'fastify'
 import { fileStatOf } from '../../../api/rest/content-listing.ts'
 import type { ContentReader, OpenContent } from '../../../api/rest/content-reader.ts'
+import { covers } from '../../../state/trees/lock-table.ts'
 import { isWithin } from '../folders.ts'
-import { covers } from '../lock-table.ts'
 import { type ConditionList, encodePath, LAST_SECOND, parseIf, pathOfUrl, shown } from './headers.ts'
 
 const MAX_XML_BYTES = 64 * 1024
@@ -65,7 +65,6 @@ export class DavRequest {
   constructor(parts: DavParts) {
     this.parts = parts
     this.raw = parts.reply.request.raw
-    this.files = parts.peer.files
     this.sender = parts.call.sender
     this.signal = parts.call.signal
     this.prefix = callerOf(this.raw).prefix ?? ''
@@ -74,6 +73,7 @@ export class DavRequest {
     this.path = pathOfUrl(url)
     const header = this.header('if')
     this.#lists = header === undefined ? [] : parseIf(header)
+    this.files = parts.peer.files.withRights({ lockTokens: this.tokens })
     parts.reply.headers({ ...INERT_HEADERS, 'Cache-Control': 'no-cache' })
   }
 
@@ -152,7 +152,8 @@ export class DavRequest {
   }
 
   /**
-   * Checks the conditions of the request, and the locks on what it changes.
+   * Checks the conditions of the request, and the locks on what it changes. The read barrier of the look-ups also makes
+   * the list of locks current. The leader checks the locks again at the commit (`lock-check.ts`).
    *
    * @param known - the entries that were already looked up, by path. It must include the request's own path
    * @returns the CID that each path must still have at the commit, because a condition depends on it. An empty CID

@@ -11,7 +11,7 @@ import { encodePath, parseSeconds, pathOfUrl, shown } from './headers.ts'
 import { notAllowed } from './reading.ts'
 import { type DavRequest, etagOf, guardsOf, refusal } from './request.ts'
 
-/** If a body takes longer than this, the locks are checked again at its end. */
+/** For 0.26.0: its commits do not check locks. So if a body takes longer than this, they are checked at its end. */
 const FRESH_LOCKS_MS = 100
 
 export function timeNow(): TreeTime {
