@@ -66,7 +66,7 @@ it('denies and erases all versions of a secret that was synced, by its path', as
     const keys = ['', randomBytes(20).toString('hex'), randomBytes(20).toString('hex')]
     for (const [name, text] of [['empty', ''], ['notes', 'notes'], ...keys.map((key) => ['.env', key])]) {
       fs.writeFileSync(join(source, name!), text!)
-      await ctl('sync', source, '/data')
+      await ctl('sync', '-a', source, '/data')
     }
     const ofAnn = randomBytes(20)
     await peer.ctl('--owner', 'ann', 'files', 'mkdir', '/data')
@@ -99,7 +99,7 @@ it('denies and erases all versions of a secret that was synced, by its path', as
 
     // The file is no longer in the tree, but the saved syncs have it.
     fs.rmSync(join(source, '.env'))
-    await ctl('sync', source, '/data')
+    await ctl('sync', '-a', source, '/data')
     for (let count = 0; count < 2; count++)
       assert.match(await ctl('erase', '--yes', '--reason', 'leak', '/data/.env'), /are denied.*Erased on 1 of 1/s)
     const left = () => Promise.all([keys[1]!, keys[2]!, ofAnn].map((key) => has(peer, Buffer.from(key))))

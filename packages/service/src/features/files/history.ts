@@ -3,21 +3,24 @@
  * folder above it, as after a sync. `removed-list.ts` lists the versions of many paths.
  */
 
+import { Deadline, orUndefined } from '@quorate/base'
 import { ApiError, type CidString, type FileVersion, type SyncedVersion } from '@quorate/client/api'
 import { TreeEditError } from '@quorate/ipfs'
-import { isEmptyBlock, unpackCid } from '@quorate/ipfs/dag'
+import { DAG_PB, isEmptyBlock, UnixFsBlock, unpackCid } from '@quorate/ipfs/dag'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { PeerParts } from '../feature.ts'
 import type { TreeRecord } from './calls.ts'
 import { type Folders, isWithin, namesBelow, type Packed, pack, textOf } from './folders.ts'
 import { memoryFor } from './history-limits.ts'
 import { RemovedFiles, type Saved } from './removed-files.ts'
-import { readFolders } from './tree-reader.ts'
+import { readBlock, readFolders } from './tree-reader.ts'
 
 export type HistoryComponents = Pick<PeerParts, 'connector' | 'denyList'>
 
 /** Each version costs a takedown several searches through all pins. */
 const MAX_VERSIONS = 1000
+/** How long the versions of a path are read to find the empty ones. One that is not read counts as content. */
+const EMPTY_CHECK_MS = 5000
 
 /** One version of a tree with its past. All paths must be clean. */
 export class History {
@@ -25,6 +28,7 @@ export class History {
   readonly saved: RemovedFiles
   readonly root: Packed
   readonly outer: CidString | undefined
+  readonly #connector: HistoryComponents['connector']
   readonly #denyList: HistoryComponents['denyList']
   readonly #signal: AbortSignal
   /** Reading a lost block takes seconds, so a request tries that only once. */
@@ -41,6 +45,7 @@ export class History {
     this.saved = new RemovedFiles(folders, outerRoot)
     this.root = pack(root)
     this.outer = outerRoot
+    this.#connector = connector
     this.#denyList = denyList
     this.#signal = signal
   }
@@ -117,7 +122,20 @@ export class History {
       if (found.size > MAX_VERSIONS)
         throw new ApiError('too-large', `${top} has more than ${MAX_VERSIONS} versions. Name the files in it instead`)
     }
-    const versions = [...found].flatMap(([cid, version]) => (isEmptyBlock(unpackCid(cid)) ? [] : version))
+    using deadline = new Deadline(EMPTY_CHECK_MS, this.#signal)
+    const versions: FileVersion[] = []
+    for (const [cid, version] of found) if (!(await this.#isEmpty(cid, deadline.signal))) versions.push(version)
+    this.#signal.throwIfAborted()
     return versions.sort((a, b) => a.path.length - b.path.length || timeOf(b) - timeOf(a))
+  }
+
+  /** An empty file or folder is no content, even with a mode and a time. Unrelated paths may have the same CID. */
+  async #isEmpty(packed: Packed, signal: AbortSignal): Promise<boolean> {
+    const cid = unpackCid(packed)
+    if (isEmptyBlock(cid)) return true
+    if (cid.code !== DAG_PB || signal.aborted) return false
+    const bytes = await readBlock(this.#connector, textOf(packed), signal).catch(() => undefined)
+    const block = bytes && orUndefined(() => new UnixFsBlock(cid, bytes))
+    return block?.links.linkCount === 0 && !block.data?.length
   }
 }
