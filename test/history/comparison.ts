@@ -76,12 +76,14 @@ export class Comparison {
         if (isFolder(present) || !this.#canPut(path) || this.#erased.includes(other)) return false
         await product.send({ edits: [{ op: 'put', path, ...product.leaf(other), parents: true, overwrite: 'file' }] })
         reference.replace(path, copyOf({ content: other, id: 0 }))
+        reference.settle(path)
         return true
       }
       case 'append':
         if (present === undefined || isFolder(present) || present.content === '') return false
         await product.send({ edits: [{ op: 'write', path, offset: present.content.length, data: product.leaf('+') }] })
         reference.set(path, { ...present, content: `${present.content}+` })
+        reference.settle(path)
         return true
       case 'mkdir':
         if (present !== undefined || !this.#canPut(path)) return false
@@ -92,20 +94,22 @@ export class Comparison {
         if (present === undefined) return false
         await product.send({ edits: [{ op: 'rm', path, recursive: true }] })
         reference.replace(path, undefined)
+        reference.settle(path)
         return true
       case 'mv': {
         const hasParent = isFolder(at(reference.tree, namesOf(other).slice(0, -1).join('/')))
         if (present === undefined || !hasParent || isWithin(other, path) || isFolder(at(reference.tree, other)))
           return false
         await product.send({ edits: [{ op: 'mv', from: path, path: other }] })
-        reference.replace(other, present)
-        reference.set(path, undefined)
+        reference.move(path, other)
+        reference.settle(other)
         return true
       }
       case 'cp':
         if (present === undefined || !this.#canPut(other) || filesOf(present, '/').length > 8) return false
         await product.send({ edits: [{ op: 'cp', from: path, path: other, parents: true, overwrite: 'any' }] })
         reference.replace(other, copyOf(present))
+        reference.settle(other)
         return true
       case 'sync':
         return await this.#sync(path, more)

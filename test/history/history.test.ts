@@ -104,6 +104,52 @@ describe('a rollback', () => {
   })
 })
 
+describe('a rename', () => {
+  const both = ['/doc "x"', '/doc "y"']
+  const cases: Record<string, [script: string, saved: string[]]> = {
+    'takes the versions along': ['mv /doc /new', ['/new "x"']],
+    'of a folder takes the versions in it along': ['mkdir /d; mv /doc /d/doc; mv /d /e', ['/e/doc "x"']],
+    'is a step of a save in Word': ['write /A z; mv /doc /B; mv /A /doc; rm /B', both],
+    'is a step of a save in vim': ['mv /doc /doc~; write /doc z; rm /doc~', both],
+    'is a step of a save whose upload is delayed': ['mv /doc /doc~; rm /doc~; write /doc z', both],
+    'leaves the versions to a document whose backup stays': ['mv /doc /doc~; write /doc z', ['/doc "x"']],
+    'is final after a minute': ['mv /doc /new; wait 60000; write /doc z; rm /new', ['/new "x"', '/new "y"']],
+    'is final once the file has changed': ['mv /doc /new; write /new w; write /doc z', ['/new "x"', '/new "y"']],
+    'leaves nothing after a purge of the new name': ['mv /doc /new; rm /new; purge /new; write /doc z', []]
+  }
+  for (const [name, [script, saved]] of Object.entries(cases))
+    it(name, async () => assert.deepEqual((await after(`write /doc x; write /doc y; ${script}`)).saved, saved))
+
+  it('finds the versions that syncs have saved', async () => {
+    const { tree } = await after('sync /d /a=x; sync /d /a=y; mv /d/a /b; restore /b newest')
+    assert.equal(tree, '{b: "x", d: {}}')
+  })
+
+  it('does not let saves exceed the limit of versions', async () => {
+    const saves = Array.from({ length: 20 }, (_, n) => `mv /doc /${n}.tmp; write /doc (${n}); rm /${n}.tmp`)
+    assert.deepEqual((await after(['write /doc x', ...saves].join('; '))).rows, Array(16).fill('/doc'))
+  })
+
+  it('into a folder takes the versions along, and so does one that replaces its destination first', async () => {
+    const { product } = await after('write /doc x; write /doc y; mkdir /d; mkdir /e')
+    const paths = () => product.past().map(({ path }) => path)
+    await product.send({ edits: [{ op: 'mv', from: '/doc', path: '/d' }] })
+    assert.deepEqual(paths(), ['/d/doc'])
+    await product.send({
+      edits: [
+        { op: 'rm', path: '/e', force: true },
+        { op: 'mv', from: '/d/doc', path: '/e' }
+      ]
+    })
+    assert.deepEqual(paths(), ['/e'])
+  })
+
+  it('does not let a rollback bring back a version that was purged under the new name', async () => {
+    const { saved } = await after('write /a x; write /a y; stop; mv /a /b; purge /b; rollback drop')
+    assert.deepEqual(saved, [])
+  })
+})
+
 describe('the restore of a folder', () => {
   const emptied = 'write /d/a x; write /d/s/b y; write /d/c z; write /d/c w; rm /d/a; rm /d/s/b; rm /d/s'
   const cases: Record<string, [script: string, tree: string, rows: string[]]> = {

@@ -47,6 +47,16 @@ export interface Purge {
   readonly files: readonly PurgedFile[]
 }
 
+/** The rename of a file, with the versions that it has taken along, and those that it has copied out of saved folders. */
+interface Rename {
+  readonly from: string
+  readonly to: string
+  readonly file: Node
+  readonly atMs: number
+  readonly moved: readonly Saved[]
+  readonly copied: readonly Saved[]
+}
+
 export const nameOf = ({ isResult, path, atMs }: Saved): string => `${isResult ? 'result' : 'version'} ${path} ${atMs}`
 export const inside = ({ path, node }: Saved, inner: string): Node | undefined =>
   isWithin(inner, path) ? at(node, relative(path, inner)) : undefined
@@ -57,6 +67,7 @@ export class Reference {
   readonly purges: Purge[] = []
   nowMs = 1_800_000_000_000
   keepMs = 0
+  #renames: Rename[] = []
   readonly #limits: { readonly newestVersions: number; readonly judgedFiles: number }
 
   constructor(limits: { readonly newestVersions: number; readonly judgedFiles: number }) {
@@ -82,7 +93,65 @@ export class Reference {
     this.past = this.past.map((one) => (one === result ? { ...one, untilMs: this.#untilMs } : one))
   }
 
-  /** A move or an append, which saves nothing. */
+  /** A move takes the versions along, and copies those that the saved folders above the old path have. */
+  move(from: string, to: string): void {
+    const node = at(this.tree, from)!
+    this.replace(to, node)
+    this.set(from, undefined)
+    if (this.keepMs === 0) return
+    const versions = this.past.filter(({ isResult }) => !isResult).sort((a, b) => a.atMs - b.atMs)
+    const moved = versions
+      .filter(({ path }) => (isFolder(node) ? isWithin(path, from) : path === from))
+      .flatMap((saved) => this.#relocate(saved, to + saved.path.slice(from.length)))
+    const above = versions.filter(({ path }) => path !== from && isWithin(from, path))
+    const copied: Saved[] = []
+    let newer = node
+    for (const saved of above.sort((a, b) => b.atMs - a.atMs || a.path.length - b.path.length)) {
+      const older = inside(saved, from)
+      if (older === undefined) break
+      if (!isSame(older, newer) && !isSame(older, new Map()))
+        copied.push(...this.#insert({ ...saved, path: to, atMs: saved.atMs - 1, node: older }, -1))
+      newer = older
+    }
+    const rename = { from, to, file: node, atMs: this.nowMs, moved, copied }
+    if (!isFolder(node)) this.#renames = [...this.#renames.filter((one) => one.from !== from), rename]
+  }
+
+  /** Call it after a path was written or deleted. A rename whose old name has a file again was a step of a save. */
+  settle(path: string): void {
+    for (const { from, to, file, atMs, moved, copied } of this.keepMs === 0 ? [] : this.#renames) {
+      const [successor, renamed] = [at(this.tree, from), at(this.tree, to)]
+      if (![from, to].includes(path) || this.nowMs - atMs > 60_000 || !successor || isFolder(successor)) continue
+      const deleted = renamed === undefined ? this.#of(to, false).findLast((one) => one.atMs >= atMs) : undefined
+      if (!isSame(renamed ?? deleted?.node, file)) continue
+      for (const saved of copied) this.#drop(this.#at(saved))
+      for (const saved of moved.flatMap((one) => this.#at(one) ?? [])) this.#relocate(saved, from)
+      if (deleted === undefined) continue
+      this.#drop(deleted)
+      this.#insert({ ...deleted, path: from, atMs: this.nowMs, untilMs: this.#untilMs }, 1, true)
+      this.#limitVersions(from)
+    }
+  }
+
+  #at(place: Saved): Saved | undefined {
+    return this.past.find((one) => nameOf(one) === nameOf(place) && one.untilMs === place.untilMs)
+  }
+
+  #relocate(saved: Saved, path: string): Saved[] {
+    this.#drop(saved)
+    return this.#insert({ ...saved, path }, 1)
+  }
+
+  /** Adds a version at the nearest free time in one direction, unless it is there already. */
+  #insert(saved: Saved, stepMs: number, isNew = false): Saved[] {
+    const other = this.#at(saved)
+    if (other === undefined) this.past.push(saved)
+    else if (isNew || !isSame(other.node, saved.node))
+      return this.#insert({ ...saved, atMs: saved.atMs + stepMs }, stepMs, isNew)
+    return other === undefined ? [saved] : []
+  }
+
+  /** An append, which saves nothing. */
   set(path: string, node: Node | undefined): void {
     this.tree = withNode(this.tree, path, node)!
   }

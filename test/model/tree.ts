@@ -37,6 +37,8 @@ export class Tree {
   readonly held = new Map<Peer, { readonly root: Entry; readonly startCount: number }>()
   /** The roots from `held` that must survive, because their peers were still down when a fault destroyed the current version. */
   readonly lastVersions = new Map<Peer, Entry>()
+  /** The new path of each file that was renamed, by its old path. */
+  readonly #renamed = new Map<string, string>()
   readonly #keepsRemoved: boolean
 
   constructor(owner: string | undefined, keepsRemoved: boolean) {
@@ -82,12 +84,31 @@ export class Tree {
     if (this.outer === undefined) for (const [path, content] of removed) this.removed.set(path, content)
   }
 
+  /** The versions follow a rename. The model does not know whether they are newer than those of the new path. */
+  move(from: string, to: string): void {
+    const [content, isOverwrite] = [this.contents.get(from)!, this.contents.has(to)]
+    this.contents.delete(from)
+    this.put(to, content)
+    // The result of a sync stays at the old path, and is newer than the removed version that the model knows.
+    if (this.#keepsRemoved || content.has('/.hidden')) this.removed.delete(from)
+    if (!this.#keepsRemoved) return
+    if (!isOverwrite) this.removed.delete(to)
+    if (content.has('')) this.#renamed.set(from, to)
+  }
+
   /** Replaces or deletes what is at a path. */
   put(path: string, content: Content | undefined, keepsRemoved = this.#keepsRemoved): void {
     const old = this.contents.get(path)
     if (content === undefined) this.contents.delete(path)
     else this.contents.set(path, content)
-    if (old === undefined || !keepsRemoved) return
+    if (old !== undefined && keepsRemoved) this.#save(path, old, content)
+    // For a minute, a renamed file that is deleted becomes a version of a new file under its old name.
+    for (const pair of this.#renamed)
+      if (pair.includes(path) && this.contents.has(pair[0]) && !this.contents.has(pair[1]))
+        for (const one of pair) this.removed.delete(one)
+  }
+
+  #save(path: string, old: Content, content: Content | undefined): void {
     // The manual does not say whether a version is kept if nothing of it was lost, as after an append.
     const survives = ([rest, bytes]: [string, Buffer]) => content?.get(rest)?.subarray(0, bytes.length).equals(bytes)
     if ([...old].every(survives)) this.removed.delete(path)

@@ -83,6 +83,19 @@ it('restores overwritten and deleted files after garbage collection, until they 
   await assert.rejects(files.restore('/kept/a', { force: true }), { code: 'content-not-found' })
 })
 
+it('keeps the versions of a document that is saved by renames at several peers, and then renamed', async () => {
+  const [one, two, three] = servers.map((server) => server.client.files)
+  for (const text of ['first', 'second']) await one!.write('/saved/doc', text, replace)
+  await one!.write('/saved/A', 'third', replace)
+  await two!.mv('/saved/doc', '/saved/B2E1.tmp')
+  await three!.mv('/saved/A', '/saved/doc')
+  await one!.rm('/saved/B2E1.tmp')
+  await two!.mv('/saved', '/renamed')
+  assert.deepEqual(await removedOf(client.client, '/renamed'), ['/renamed/doc', '/renamed/doc'])
+  await three!.restore('/renamed/doc', { force: true })
+  assert.equal(String(await read(client.client, '/renamed/doc')), 'second')
+})
+
 it("brings back the files of an owner's folder that were removed one by one, and undoes overwrites", async () => {
   const owner = await newOwner('carol', { quotaBytes: MB })
   const { files } = owner
@@ -97,7 +110,8 @@ it("brings back the files of an owner's folder that were removed one by one, and
   assert.deepEqual([entries?.restored.toSorted(), entries?.skipped], [['/d/b', '/d/sub'], ['/d/a']])
   assert.equal(after.revision, revision + 1)
   await assert.rejects(files.restore('/d', { sinceMs }), { code: 'file-exists' })
-  assert.equal((await files.restore('/d', { sinceMs, force: true })).entries?.replacedCount, 1)
+  const { stderr } = await servers[0]!.ctl('--owner', 'carol', 'files', 'restore', '--since', '1h', '--force', '/d')
+  assert.equal(stderr, 'restored 1 path, 1 in the place of other content: /d/a\n')
   for (const name of ['a', 'b', 'sub/c']) assert.equal(String(await read(owner, `/d/${name}`)), name)
 })
 

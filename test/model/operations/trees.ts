@@ -257,13 +257,10 @@ export const treeOperations: Operations = {
         bytes: 0,
         send: (files, dav) => (dav ? transfer(dav) : keep ? files.cp(from, to) : files.mv(from, to)),
         apply(dav) {
+          if (!keep) return tree.move(from, to)
           tree.put(to, tree.contents.get(from))
           // A second COPY may have put the first copy into the history.
-          if (keep && dav?.isRepeated) tree.removed.delete(to)
-          if (keep) return
-          // The result of a sync stays at the old path, and is newer than the removed version that the model knows.
-          if (tree.contents.get(from)!.has('/.hidden')) tree.removed.delete(from)
-          tree.contents.delete(from)
+          if (dav?.isRepeated) tree.removed.delete(to)
         }
       }
     }
@@ -296,14 +293,19 @@ export const treeOperations: Operations = {
     }
   }),
 
-  /** Brings back the newest removed version of a path. */
-  'tree-restore': ofTree({ args: { path: PATH } }, (_world, tree, args) => {
+  /** Brings back the newest removed version of a path. With `since`, it undoes the removal of a missing path. */
+  'tree-restore': ofTree({ args: { path: PATH }, options: { since: FLAG } }, (_world, tree, args) => {
     const path = existing(tree.removed, args.path)
     // The model knows only the newest version, and a restore passes over that if it equals the present one.
     if (path === undefined || isDeepStrictEqual(tree.removed.get(path), tree.contents.get(path))) return undefined
+    const isUndo = args.since && !tree.contents.has(path)
     return {
       bytes: 0,
-      send: (files) => files.restore(path, { force: true }),
+      async send(files) {
+        const rows = isUndo ? await Array.fromAsync(files.removed(path)) : []
+        const sinceMs = rows.length === 0 ? undefined : Math.max(...rows.map(({ removedAtMs }) => removedAtMs))
+        await files.restore(path, { force: true, sinceMs })
+      },
       apply() {
         const content = tree.removed.get(path)
         tree.removed.delete(path)

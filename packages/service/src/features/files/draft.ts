@@ -14,6 +14,7 @@ import type { Peer } from './needs.ts'
 import type { PurgedEntry } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
 import { forkRemoved, isOfResults, removedRootOf } from './removed-files.ts'
+import { applyWithMoves, carryVersions, type Move, recentRenames, returnVersions } from './renames.ts'
 import { dropResults, pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 
@@ -30,6 +31,7 @@ export async function openDraft(
   signal: AbortSignal
 ): Promise<Draft> {
   const { connector, denyList, keepMs } = parts
+  const renames = recentRenames(connector)
   let mayReadDenied = true
   /** The roots after the last change that has succeeded. Undefined before the first one. */
   let roots: { readonly files: CidString; readonly removed: CidString } | undefined
@@ -99,7 +101,11 @@ export async function openDraft(
     const gone = await removed.apply(ofRemoved)
     await pruneAfter(removed, ofRemoved)
     mayReadDenied = isRewrite
-    const replaced = await files.apply(edits).finally(() => {
+    const applying =
+      keepMs > 0 && !isRewrite
+        ? applyWithMoves(files, edits)
+        : files.apply(edits).then((entries) => ({ replaced: entries, moves: [] }))
+    const { replaced, moves } = await applying.finally(() => {
       mayReadDenied = true
     })
     // A past that is damaged or too large to list must not prevent a change. `files removed` lists what then stays.
@@ -110,7 +116,31 @@ export async function openDraft(
     if (stored) await saveResult(removed, { ...stored, path: synced }, replaced[0]?.cid, await timesOf(batch))
     for (const entry of replaced)
       if (entry.cid !== EMPTY_FOLDER) gone.push(...(await saveVersion(removed, entry, await timesOf(batch))))
+    // A restore or a sync is no step of a save.
+    if (ofRemoved.length === 0 && synced === undefined) gone.push(...(await followRenames(edits, moves, batch)))
     return gone
+  }
+
+  const renamesOf = (edits: readonly TreeEdit[] = [], moves: readonly Move[] = []) =>
+    renames.of(id, [...edits.map(({ path }) => path), ...moves.map(({ to }) => to)], clusterClock.now())
+
+  /** A past that is damaged, denied or too large must not prevent a change. Its versions then stay where they are. */
+  async function followRenames(edits: readonly TreeEdit[], moves: readonly Move[], batch: BatchMemory) {
+    const dropped: RemovedEntry[] = []
+    mayReadDenied = false
+    try {
+      for (const move of moves) {
+        const rename = await carryVersions({ files, removed }, move, (await timesOf(batch)).nowMs)
+        if (rename !== undefined) renames.note(id, rename)
+      }
+      for (const rename of renamesOf(edits, moves))
+        dropped.push(...(await returnVersions({ files, removed }, rename, await timesOf(batch))))
+    } catch {
+      signal.throwIfAborted()
+    } finally {
+      mayReadDenied = true
+    }
+    return dropped
   }
 
   const draft: Draft = {
@@ -137,7 +167,7 @@ export async function openDraft(
       const edits: TreeEdit[] = [{ ...options, op: 'write', data }, ...(change.edits ?? [])]
       const whole = { ...change, edits, arrivedBytes: data.dagBytes }
       const isAlone = edits.length === 1 && (change.removed ?? change.from ?? change.synced) === undefined
-      creation = isNew && isAlone ? whole : undefined
+      creation = isNew && isAlone && renamesOf(edits).length === 0 ? whole : undefined
       return { change: whole, content }
     },
 

@@ -27,7 +27,7 @@ function bucketOf({ untilMs, keepMs }: SaveTimes): number {
 const resultsOf = (path: string, times: SaveTimes): string =>
   versionsOf({ untilMs: bucketOf(times) + RESULTS_MARK, path })
 
-async function timesIn(removed: ThreadEditor, folder: string): Promise<number[]> {
+export async function timesIn(removed: ThreadEditor, folder: string): Promise<number[]> {
   const names = (await removed.linkAt(folder)) === undefined ? [] : await removed.namesAt(folder)
   return names.map(Number).sort((a, b) => a - b)
 }
@@ -86,7 +86,7 @@ interface Result extends RemovedEntry {
 }
 
 /** Finds the newest result of a path. @param isResult - with false, it finds the newest removed version */
-async function latestOf(removed: ThreadEditor, path: string, isResult = true): Promise<Result | undefined> {
+export async function latestOf(removed: ThreadEditor, path: string, isResult = true): Promise<Result | undefined> {
   let latest: Pick<Result, 'place' | 'atMs'> | undefined
   for (const untilMs of await timesIn(removed, '/')) {
     const folder = versionsOf({ untilMs, path })
