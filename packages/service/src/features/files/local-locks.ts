@@ -1,18 +1,20 @@
 /** Reads the locks of trees from a server's state (`state/trees/lock-table.ts`), and changes them on the leader. */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, FairSlots } from '@quorate/base'
 import type { FileLock, LockRequest } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { LOCKS_LEVEL } from '../../state/feature-levels.ts'
 import type { LockChange } from '../../state/trees/lock-ops.ts'
-import { type LockMoment, LockTable } from '../../state/trees/lock-table.ts'
+import { LOCK_LIMITS, type LockMoment, LockTable } from '../../state/trees/lock-table.ts'
 import type { Server } from './needs.ts'
 
 type Parts = Pick<Server, 'state' | 'consensus'>
 
-/** No lock expires while the cluster's time is unknown, as after a restart. */
+const CONCURRENT_COMMITS = 8
+
+/** While the cluster's time is unknown, as after a restart, a lock binds for up to an hour after its end. */
 const momentOf = (state: Parts['state']): LockMoment => ({
-  nowMs: clusterClock.isKnown ? Math.floor(clusterClock.now()) : 0,
+  nowMs: Math.floor(clusterClock.now()) - (clusterClock.isKnown ? 0 : 1000 * LOCK_LIMITS.seconds),
   tokens: state.tokens()
 })
 
@@ -28,6 +30,8 @@ export class LocalLocks {
   readonly #parts: Parts
   /** For 0.26.0: below `LOCKS_LEVEL`, only the leader has the locks, and they end with its term. */
   #ofTerm = new LockTable()
+  /** Each command stores all locks of its tree again, so the trees take turns. */
+  readonly #commits = new FairSlots(CONCURRENT_COMMITS, 1)
 
   constructor(components: Parts) {
     this.#parts = components
@@ -66,7 +70,8 @@ export class LocalLocks {
       request,
       at,
       async (change) => {
-        const { result } = await consensus.commit({ kind: 'tree-lock', tree, nowMs: at.nowMs, change }, call)
+        const command = { kind: 'tree-lock', tree, nowMs: at.nowMs, change } as const
+        const { result } = await this.#commits.run(tree, () => consensus.commit(command, call))
         if (!result.ok) throw new Error(`cannot change the locks of the tree: ${result.message}`)
       }
     )

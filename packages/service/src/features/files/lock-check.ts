@@ -25,10 +25,12 @@ export function locksInTheWay(change: Change, locks: readonly FileLock[]): FileL
   const own = locks.filter(({ token }) => tokens.has(token))
   const paths = edits.flatMap((edit) => (edit.op === 'mv' ? [edit.from, edit.path] : edit.path)).map(cleanPath)
   // Only shared locks intersect, and each of their holders may write.
-  return locks.filter((lock) => {
+  const others = locks.filter((lock) => {
     const locked = pathOfLock(lock)
     return paths.some((path) => overlap(path, locked)) && !own.some((one) => intersect(one, lock))
   })
+  // Many shared locks may protect the same thing, which is compared only once.
+  return [...new Map(others.map((lock) => [`${lock.isDeep} ${lock.path}`, lock])).values()]
 }
 
 /**

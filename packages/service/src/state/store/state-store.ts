@@ -7,6 +7,7 @@
  *   /e/<hex of the multihash>/<n>  a chunk of the list of blocks below an erased block (`erase-ops.ts`)
  *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
  *   /j/<owner>/                    the jobs that have last synced to a tree (`last-syncs.ts`)
+ *   /l/<owner>/                    the WebDAV locks of a tree (`lock-ops.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
  *   /o/<name>                      an owner, with its limits and usage (`stored-owner.ts`)
  *   /p/<hex of the CID>            a pin with its claims (`stored-claims.ts`). Hex sorts like the bytes

@@ -14,6 +14,8 @@ import { isWithin, overlap } from './tree-paths.ts'
 export const LOCK_LIMITS = { seconds: 3600, ownerCharacters: 1024, treeBytes: 256 * 1024, bytes: 64e6 } as const
 /** The estimated memory of a lock without its path and its owner. */
 const LOCK_BYTES = 256
+/** A lock that ends this far in the future was dated by a wrong clock, and would otherwise outlive its timeout. */
+const FAR_AHEAD_MS = 3 * 1000 * LOCK_LIMITS.seconds
 
 /** What decides whether a lock has ended. */
 export interface LockMoment {
@@ -77,7 +79,9 @@ export class LockTable {
   }
 
   #live(tree: string, { nowMs, tokens }: LockMoment): StoredLock[] {
-    return this.stored(tree).filter(({ untilMs, issuer }) => untilMs > nowMs && (!issuer || tokens.has(issuer)))
+    return this.stored(tree).filter(
+      ({ untilMs, issuer }) => untilMs > nowMs && untilMs < nowMs + FAR_AHEAD_MS && (!issuer || tokens.has(issuer))
+    )
   }
 }
 

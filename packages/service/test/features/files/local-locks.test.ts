@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import type { LockRequest } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { bindingLocks, LocalLocks } from '../../../src/features/files/local-locks.ts'
 import { createToken } from '../../../src/state/access/access-token.ts'
 import type { Operation } from '../../../src/state/log/ops.ts'
@@ -73,6 +74,33 @@ it('keeps locks in snapshots, until they expire or their access token is revoked
   await restored.state.restore(snapshot.index, snapshot.chunks(t.signal))
   await snapshot.close()
   assert.deepEqual([binding('ann', restored.state), restored.state.locks().stored('bob')], [['long', 'next'], []])
+})
+
+it('revives no old lock while the time is unknown, and ends one that a fast clock has dated', async (t) => {
+  const nowMs = Date.now()
+  t.mock.timers.enable({ apis: ['Date'], now: nowMs })
+  const { state, take } = await open(t)
+  await take('a', '/a')
+  const isBinding = (hours: number) => {
+    t.mock.timers.setTime(nowMs + hours * 3_600_000)
+    return bindingLocks(state, 'ann').length === 1
+  }
+  assert.deepEqual([isBinding(0), isBinding(-24)], [true, false])
+  t.mock.getter(clusterClock, 'isKnown', () => false)
+  assert.deepEqual([isBinding(0), isBinding(0.5), isBinding(24)], [true, true, false])
+})
+
+it('commits the lock commands of one tree one at a time', async (t) => {
+  const { state, commit } = await open(t)
+  let [running, most] = [0, 0]
+  const counting = async (operation: Operation) => {
+    most = Math.max(most, ++running)
+    return await commit(operation).finally(() => running--)
+  }
+  const consensus = { hasLevel: () => true, async readBarrier() {}, commit: counting } as never
+  const locks = new LocalLocks({ state, consensus })
+  await Promise.all(['a', 'b', 'c'].map((name) => locks.lead('ann', { op: 'take', lock: lockOf(name, `/${name}`) }, t)))
+  assert.deepEqual([most, bindingLocks(state, 'ann').length], [1, 3])
 })
 
 it('limits the locks of all trees together, and makes room when they expire', () => {

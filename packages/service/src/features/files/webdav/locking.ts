@@ -52,7 +52,15 @@ export async function lock(request: DavRequest): Promise<void> {
   const asked = { token: `opaquelocktoken:${randomUUID()}`, path: encodePath(path), owner, isDeep }
   const isShared = childOf(scope, 'shared') !== undefined
   const [issuer, seconds] = [request.sender?.tokenId ?? '', secondsOf(request)]
-  const [taken] = await request.locks({ op: 'take', lock: { ...asked, isShared, issuer, seconds } })
+  // The client learns the token only from a success, so the lock must end after any failure, also if it has left.
+  const release = async (error: unknown): Promise<never> => {
+    await request.files.locks({ op: 'release', token: asked.token, path: asked.path }).catch(() => undefined)
+    throw error
+  }
+  // This call gets no signal, because a cancelled command could still be applied after the release.
+  const [taken] = await request.files
+    .locks({ op: 'take', lock: { ...asked, isShared, issuer, seconds } })
+    .catch(release)
   if (taken === undefined) throw refusal(507, 'this tree has too many locks. Unlock some, or let them expire')
   if (taken.token !== asked.token) throw refusal(423, `${taken.path} is locked by another WebDAV client`)
   const files = request.files.withRights({ lockTokens: [...request.tokens, asked.token] })
@@ -63,13 +71,8 @@ export async function lock(request: DavRequest): Promise<void> {
     found === undefined
       ? files.write(ReadableStream.from([]), { path, create: true, ifCid: '' }, { signal, after })
       : files.edit([], { signal })
-  await passing.catch(async (error: unknown) => {
-    // Somebody else has just created the file, which the lock then protects.
-    if (codeOf(error) === 'file-changed') return
-    // The client never learns the token, so the lock must also end if the client has left.
-    await files.locks({ op: 'release', token: asked.token, path: asked.path }).catch(() => undefined)
-    throw error
-  })
+  // `file-changed` means that somebody else has just created the file, which the lock then protects.
+  await passing.catch((error: unknown) => (codeOf(error) === 'file-changed' ? undefined : release(error)))
   request.answer(found === undefined ? 201 : 200, { 'Lock-Token': `<${taken.token}>` }, bodyFor(request, taken))
 }
 
