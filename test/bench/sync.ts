@@ -73,7 +73,7 @@ export async function runSyncBench(init: SyncInit, usualFiles = GOAL_FILES): Pro
   const client = createClient({ baseUrl: ours.apis[0]! })
   const ways = new Map<string, () => Promise<unknown>>()
   ways.set(ours.name, async () => {
-    cids.set(ours, await must(ours.ctl, ['sync', '-q', source, '/mirror']))
+    cids.set(ours, await must(ours.ctl, ['sync', '-q', '--preserve=false', source, '/mirror']))
     await pinnedEverywhere(ours.apis, [(await client.files.stat('/')).cid], PATIENCE_MS)
   })
   if (theirs !== undefined) {

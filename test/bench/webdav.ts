@@ -147,7 +147,9 @@ export async function runWebdavBench(init: WebdavInit): Promise<void> {
   })
   printRow(`reading ${bytes / 1e6} MB`, 'MB/s', read, goalOf(0.8))
 
-  await must(peers.ctl, ['sync', '-q', join(served, 'folder'), '/folder'], { XDG_CACHE_HOME: join(scratch, 'cache') })
+  await must(peers.ctl, ['sync', '-q', '--preserve=false', join(served, 'folder'), '/folder'], {
+    XDG_CACHE_HOME: join(scratch, 'cache')
+  })
   await untilComplete()
   const listing =
     (list: () => Promise<string>): Side =>

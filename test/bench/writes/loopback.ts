@@ -134,7 +134,7 @@ export async function runFirstSyncBench(init: UploadsInit & { readonly tree: str
     )
   // The goal is to take at most 1.2 times as long.
   await compare('until all peers hold the folder', 's', 0.834, init, {
-    sync: () => copyWith(['sync', '-q', source, '/mirror']),
+    sync: () => copyWith(['sync', '-q', '--preserve=false', source, '/mirror']),
     'add -r': () => copyWith(['add', '-r', '--hidden', '-Q', source])
   })
 }

@@ -154,7 +154,9 @@ describe('an upload in parts', () => {
     const expected = await add(asIs, 'add', '-r', '--only-hash', top)
     assert.equal(await add(fate, 'add', '-r', top), expected)
     assert.ok(usedOneRequest() && partUrls().length > 2)
-    assert.ok(expected.includes(`added ${(await add(fate, 'sync', '-q', top, '/small')).trim()} small-`))
+    assert.ok(
+      expected.includes(`added ${(await add(fate, 'sync', '-q', '--preserve=false', top, '/small')).trim()} small-`)
+    )
   })
 
   it('leaves no parts behind if the last answer of a sync is lost', async () => {

@@ -41,9 +41,21 @@ export async function makeTrees(peer: Daemon, work: string): Promise<TreeManifes
   await ctl('owner', 'create', '--quota', '10MB', 'ann')
   let firstSyncAtMs = 0
   for (const tree of [['--owner', 'ann'], []]) {
-    await ctl(...tree, 'sync', await folderWith({ same: 'same', changed: 'old', gone: 'gone' }), '/data')
+    await ctl(
+      ...tree,
+      'sync',
+      '--preserve=false',
+      await folderWith({ same: 'same', changed: 'old', gone: 'gone' }),
+      '/data'
+    )
     firstSyncAtMs = Date.now()
-    await ctl(...tree, 'sync', await folderWith({ same: 'same', changed: 'new', moved: 'moved' }), '/data')
+    await ctl(
+      ...tree,
+      'sync',
+      '--preserve=false',
+      await folderWith({ same: 'same', changed: 'new', moved: 'moved' }),
+      '/data'
+    )
     await ctl(...tree, 'files', 'mv', '/data/moved', '/moved')
     for (const path of ['/removed', '/purged']) {
       await ctl(...tree, 'files', 'write', '--create', path, join(await folderWith({ file: path }), 'file'))

@@ -154,10 +154,11 @@ it('lists hundreds of files that one sync has replaced, except those that are ba
     const back = ['1003', '1207']
     for (const version of ['old', 'new']) {
       for (const name of names) set(name, `${version} ${name}`)
-      await sync()
+      await sync('--preserve=false')
     }
     for (const name of back) set(name, `old ${name}`)
-    await sync()
+    // With a new time, a file would not get its old CID back.
+    await sync('--preserve=false')
     const listed = await Array.fromAsync(files.removed(), ({ path }) => path)
     // Of the files that are back, only the version in between is listed.
     assert.deepEqual(

@@ -75,7 +75,7 @@ describe('a nightly sync', { skip: withoutNginx || skipWithoutHosts }, () => {
       head -c 8000000 /dev/urandom > src/large; truncate -s 20M src/sparse`)
     await once(open.use(createServer()).listen(join(folder, 'src/.git/socket')), 'listening')
     fs.writeFileSync(join(folder, 'rules'), '\ufeffcache/\r\n# logs\r\n*.log\r\n!keep.log\r\n', 'utf16le')
-    assert.match(await must('q sync --dry-run src /m'), /such as run.sh are executable or private. Add -a/)
+    assert.match(await must('q sync --dry-run --raw-leaves src /m'), /such as run.sh are executable or private/)
     const faults: ('cut' | 'silent')[] = ['cut', 'silent']
     onData = (data) => (data.includes('/sync/part') ? faults.shift() : undefined)
     const said = await must(SYNC)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readdir, rename, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
@@ -58,7 +58,7 @@ it('continues a killed sync, and then sends only what has changed', async () => 
 
   const continued = await sync(1, join(folder, 'link'), '/a/mirror')
   assert.ok(continued.sentBytes < 64e6, String(continued.sentBytes))
-  assert.equal(continued.cid, await hashOf(source))
+  assert.equal(continued.cid, await hashOf(source, '-a'))
   assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [1, 3])
 
   await rename(join(source, 'huge'), join(source, 'sub/moved'))
@@ -69,6 +69,20 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   const refused = await run(commandAt(0), ['sync', source, '/a/mirror/sub/.hidden/below'], { env })
   assert.match(refused.stdout + refused.stderr, /\.hidden.* not a (directory|folder)/)
   await peers[0]!.client.files.stat('/other')
+})
+
+it('keeps modes and times by default, also after a sync without them', async () => {
+  const [keys, copy] = [join(folder, 'keys'), join(folder, 'keys-copy')]
+  await mkdir(keys)
+  await writeFile(join(keys, 'private'), 'private', { mode: 0o600 })
+  await writeFile(join(keys, 'data'), randomBytes(100_000))
+  await chmod(join(keys, 'data'), 0o644)
+  await utimes(join(keys, 'private'), 1e9, 1e9)
+  assert.equal((await sync(0, '--preserve=false', keys, '/keys')).cid, await hashOf(keys))
+  assert.ok((await sync(0, keys, '/keys')).sentBytes < 1000)
+  await ctl(0, 'get', '/keys', '--output', copy)
+  const { mode, mtimeMs } = await stat(join(copy, 'private'))
+  assert.deepEqual([mode & 0o777, mtimeMs], [0o600, 1e12])
 })
 
 it('stores no content inside a CID, from where no erasure could remove it', async () => {

@@ -391,7 +391,9 @@ export const treeOperations: Operations = {
       const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
       // The model replaces whatever the path has.
       const consent = ['--overwrite-conflicts', '--max-delete', isRefused ? '0' : '1000000']
-      const words = [...owner, 'sync', ...consent, ...(checksum ? ['--checksum'] : []), folder, path!]
+      // Without times, the files have the blocks of their item, which the model follows.
+      const options = ['--preserve=false', ...consent, ...(checksum ? ['--checksum'] : [])]
+      const words = [...owner, 'sync', ...options, folder, path!]
       const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
       const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
       const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })

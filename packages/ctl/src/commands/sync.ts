@@ -6,6 +6,7 @@ import { basename, resolve } from 'node:path'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { addDefaultsOf, syncReportCodec } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
+import { choosesAttributes, WITH_TIMES } from '../attribute-flags.ts'
 import type { Command } from '../command.ts'
 import { type Context, hostsOf } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
@@ -21,7 +22,7 @@ import { readShapeFlags, shapeFlags } from './add.ts'
 
 export const command: Command = {
   examples: [
-    'sync -a --exclude node_modules/ ./mirror /mirror',
+    'sync --exclude node_modules/ ./mirror /mirror',
     'sync --dry-run ./mirror /mirror',
     'sync --job nightly --max-delete 1000 ./mirror /mirror',
     'sync --checksum ./mirror /mirror'
@@ -59,6 +60,11 @@ export const command: Command = {
     'delete-excluded': { type: 'boolean', describe: 'Also delete the excluded files from the destination' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID, without the progress and the summary' },
     ...shapeFlags,
+    preserve: {
+      alias: 'a',
+      type: 'boolean',
+      describe: 'Store permissions and times, as by default. --preserve=false gives the CID of a plain add -r --hidden'
+    },
     inline: { type: 'boolean', describe: 'Refused, because content inside a CID cannot be erased from a tree' }
   },
   operands: { usage: '<folder> <path in the tree>', min: 2, max: 2 },
@@ -77,6 +83,8 @@ export const command: Command = {
       )
     if (args.flag('fail-on-conflict') && args.flag('overwrite-conflicts'))
       throw new CtlError('the options --fail-on-conflict and --overwrite-conflicts contradict each other')
+    const asked = { ...addDefaultsOf(shape.profile), ...shape, hidden: true }
+    const isChosen = choosesAttributes(args)
     const report = await syncFolder(context, {
       source: checkedFolder(folder),
       excludes: await readExclusions(args, [folder]),
@@ -84,7 +92,8 @@ export const command: Command = {
       allowsSecrets: args.flag('allow-secrets'),
       maxDelete,
       path,
-      options: { ...addDefaultsOf(shape.profile), ...shape, hidden: true },
+      options: isChosen ? asked : { ...asked, ...WITH_TIMES, preserveMode: true },
+      plainOptions: isChosen ? undefined : asked,
       tree: [args.text('dc'), args.text('owner')],
       address: addressOf(args, context),
       failOnConflict: args.flag('fail-on-conflict'),
@@ -102,9 +111,9 @@ export const command: Command = {
     )
     const { problems = [], deleted, moved, scan } = report
     if (!quiet && !context.json) await context.io.writeErr(`${summaryOf(report)}\n`)
-    if (!quiet && scan.unusualMode !== undefined && (shape.preserveMode ?? shape.fileMode) === undefined)
+    if (!quiet && isChosen && scan.unusualMode !== undefined && (shape.preserveMode ?? shape.fileMode) === undefined)
       await context.warn(
-        `permissions and times are not stored, although files such as ${listPaths([scan.unusualMode])} are executable or private. Add -a to store them`
+        `permissions are not stored with these options, although files such as ${listPaths([scan.unusualMode])} are executable or private`
       )
     if (deleted > moved && report.keepMs === 0) await warnOfNoHistory(context, path)
     const unreadable = await warnOfSkipped(context, report)

@@ -17,7 +17,7 @@ import { CtlError } from '../io.ts'
 import { isSettled, LocalFile, onDisk, orReadError, rereading } from '../local-file.ts'
 import { isLastPiece, PieceReader } from '../piece-reader.ts'
 import { goModeOf, splitTime } from '../sources.ts'
-import { type Folder, folderOf, type Listing, readStamp, type Scan, setStamp } from './scan.ts'
+import { type Folder, folderOf, isUnusualMode, type Listing, readStamp, type Scan, setStamp } from './scan.ts'
 
 export type Encoder = Awaited<ReturnType<typeof loadEncoder>>
 
@@ -61,12 +61,17 @@ export class LocalFolder {
   readonly #encoder: Encoder
   readonly #options: AddOptions
   readonly #writer: InstanceType<Encoder['UnixfsWriter']>
+  readonly #plainWriter: InstanceType<Encoder['UnixfsWriter']> | undefined
   readonly #signal: AbortSignal
   readonly #encoded = new Map<Folder, FolderBlocks>()
   /** The paths of the files whose CIDs must not be cached. */
   readonly #unsettled = new Set<string>()
   /** The stored times that stand in for the times on the disk, by path. */
   readonly #times = new Map<string, bigint>()
+  /** The files that stay without a mode and a time, by path, with the change time at which they were compared. */
+  readonly #plain = new Map<string, bigint>()
+  /** The CIDs that files have without a mode and a time, by path. */
+  readonly #plainCids = new Map<string, string | undefined>()
   /** The outlines of files by their CIDs, and the paths of the files that were read only to get one. */
   readonly #outlines = new Map<string, Outline | undefined>()
   readonly #outlined = new Set<string>()
@@ -75,11 +80,12 @@ export class LocalFolder {
   #turnAtMs = 0
 
   /** @throws if an option is invalid */
-  constructor(scan: Scan, encoder: Encoder, options: AddOptions, signal: AbortSignal) {
+  constructor(scan: Scan, encoder: Encoder, options: AddOptions, signal: AbortSignal, plainOptions?: AddOptions) {
     this.scan = scan
     this.#encoder = encoder
     this.#options = options
     this.#writer = new encoder.UnixfsWriter(options)
+    this.#plainWriter = plainOptions && new encoder.UnixfsWriter(plainOptions)
     this.#signal = signal
   }
 
@@ -207,6 +213,40 @@ export class LocalFolder {
     return this.#outlines.get(folder.cids[at]!)
   }
 
+  /**
+   * Returns the CID that a file has without its mode and time, or undefined if that is unknown or of no use. It may
+   * read the file, so only one call may run at a time.
+   */
+  async plainCidOf(folder: Folder, at: number): Promise<string | undefined> {
+    const path = folder.path + folder.names[at]
+    if (this.#plainWriter === undefined || folder.unread?.has(at)) return undefined
+    if (this.#plainCids.has(path)) return this.#plainCids.get(path)
+    this.#plainCids.set(path, undefined)
+    this.#plain.set(path, readStamp(folder.stamps, at).ctimeNs)
+    const own = { cid: folder.cids[at]!, size: folder.sizes[at]! }
+    await this.#readFile(folder, at).catch((error: unknown) => this.#skip(folder, at, error))
+    // A file that has changed meanwhile was read with its mode and time, and keeps that CID.
+    if (this.#isPlain(folder, at) && !folder.unread?.has(at)) {
+      this.#plainCids.set(path, folder.cids[at])
+      this.#setCid(folder, at, own)
+    }
+    this.#plain.delete(path)
+    return this.#plainCids.get(path)
+  }
+
+  /** Lets a file stay as it is stored, without a mode and a time. Returns false if it needs its mode. */
+  keepPlain(folder: Folder, at: number, stored: Link): boolean {
+    const { mode, ctimeNs } = readStamp(folder.stamps, at)
+    if (isUnusualMode(mode)) return false
+    this.#plain.set(folder.path + folder.names[at], ctimeNs)
+    this.#setCid(folder, at, stored)
+    return true
+  }
+
+  #isPlain({ path, names, stamps }: Folder, at: number): boolean {
+    return this.#plain.size > 0 && this.#plain.get(path + names[at]) === readStamp(stamps, at).ctimeNs
+  }
+
   secondOf({ stamps }: Folder, at: number): number {
     return splitTime(readStamp(stamps, at).mtimeNs).mtime
   }
@@ -320,10 +360,11 @@ export class LocalFolder {
       // If reading fails, the earlier CID must not be cached with the new stamp.
       this.#unsettled.add(path)
       setStamp(folder.stamps, at, before)
-      const stat = this.#statOf(folder, at)
+      const isPlain = this.#isPlain(folder, at)
+      const [writer, stat] = isPlain ? [this.#plainWriter!, undefined] : [this.#writer, this.#statOf(folder, at)]
       let size: number
       if (handle === undefined) {
-        const { node, block } = this.#writer.symlink(
+        const { node, block } = writer.symlink(
           attempt(() => readlinkSync(onDisk(path), 'buffer')),
           stat
         )
@@ -338,9 +379,9 @@ export class LocalFolder {
         const first = pieces.next().value!
         const isWhole = isLastPiece(first)
         if (isWhole && !handle.isUntouched()) await handle.verify()
-        const small = isWhole ? this.#writer.smallFile(first, stat) : undefined
+        const small = isWhole ? writer.smallFile(first, stat) : undefined
         if (small !== undefined) await emit(small.block)
-        const node = small?.node ?? (await this.#writer.file(this.#inTurns(first, pieces), emit, () => {}, stat))
+        const node = small?.node ?? (await writer.file(this.#inTurns(first, pieces), emit, () => {}, stat))
         if (!isWhole) await handle.verify()
         size = node.dagBytes
       }

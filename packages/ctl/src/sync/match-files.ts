@@ -1,4 +1,4 @@
-/** Finds the files that were only moved, and the files that differ only in their time. */
+/** Finds the files that were only moved, and the files that differ only in their time or were stored without one. */
 
 import { type Outline, unpackCid } from '@quorate/backup/blocks'
 import type { Link, LocalFolder } from './local-folder.ts'
@@ -15,6 +15,8 @@ export interface FileChange {
   /** The other half of a move. */
   twin?: FileChange
   onlyTime?: boolean
+  /** Whether the destination has the same content without a mode, which the file needs. */
+  gainsMode?: boolean
 }
 
 const nameOf = ({ path }: FileChange): string => path.slice(path.lastIndexOf('/') + 1)
@@ -48,9 +50,34 @@ function pairUp(files: readonly FileChange[], keyOf: (file: FileChange) => strin
   }
 }
 
+/** Sizes that differ by a mode and a time, or by the headers of leaves, are in the same class or in adjacent ones. */
+const sizeClassOf = (size: number): number => Math.floor(32 * Math.log(size + 2048))
+
+/** Finds the files that the destination has without a mode and a time, so that they are not sent again for that. */
+async function matchPlain(local: LocalFolder, previous: PreviousVersion, files: readonly FileChange[]): Promise<void> {
+  const isPlain = ({ old }: FileChange): boolean => old !== undefined && !previous.outlines.has(old.cid)
+  const classes = new Set(files.filter((file) => !file.entry && isPlain(file)).map(({ old }) => sizeClassOf(old!.size)))
+  const cids = new Map<FileChange, string | undefined>()
+  for (const file of files) {
+    const { entry, old } = file
+    if (entry === undefined) continue
+    const own = sizeClassOf(entry[0].sizes[entry[1]]!)
+    const mayMatch = old
+      ? isPlain(file) && Math.abs(sizeClassOf(old.size) - own) <= 1
+      : [-1, 0, 1].some((by) => classes.has(own + by))
+    if (mayMatch) cids.set(file, await local.plainCidOf(...entry))
+  }
+  const oneSided = files.filter(({ entry, old }) => entry === undefined || old === undefined)
+  pairUp(oneSided, (file) => file.old?.cid ?? cids.get(file))
+  for (const [file, cid] of cids) {
+    const stored = file.old ?? file.twin?.old
+    if (cid !== undefined && cid === stored?.cid) file.gainsMode = !local.keepPlain(...file.entry!, stored)
+  }
+}
+
 /**
- * Sets `twin` and `onlyTime`. A file that is what `get` makes of a stored file takes the CID of that file, which
- * changes the CID of the source.
+ * Sets `twin`, `onlyTime` and `gainsMode`. A file that is what `get` makes of a stored file takes the CID of
+ * that file, which changes the CID of the source.
  */
 export async function matchFiles(
   local: LocalFolder,
@@ -88,4 +115,9 @@ export async function matchFiles(
     const stored = file.onlyTime ? file : file.twin
     if (file.entry && stored) local.keepTime(...file.entry, outlineOf(stored)!, stored.old)
   }
+  await matchPlain(
+    local,
+    previous,
+    unmatched.filter(({ twin }) => twin === undefined)
+  )
 }

@@ -47,7 +47,7 @@ export function findConflicts(
   // Without the list of this job's last version, every file that is overwritten or deleted may be somebody else's.
   const lastCidOf = runs.readVersion(source)
   const conflicts = files
-    .filter((file) => !file.onlyTime && file.old?.cid !== lastCidOf?.(file.path))
+    .filter((file) => !file.onlyTime && !file.gainsMode && file.old?.cid !== lastCidOf?.(file.path))
     .map((file) => file.path)
   if (conflicts.length === 0) return { conflicts }
   const isOfOther = lastSync !== undefined && lastSync.job !== job

@@ -3,7 +3,7 @@
  * this scan is most of the work, so it uses synchronous calls, and keeps arrays instead of an object for each file.
  */
 
-import { type BigIntStats, lstatSync } from 'node:fs'
+import { type BigIntStats, constants, lstatSync } from 'node:fs'
 import { basename, dirname, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { errorCode, orUndefined } from '@quorate/base'
@@ -106,6 +106,20 @@ export function isSameStamp(a: BigInt64Array, atA: number, b: BigInt64Array, atB
   return true
 }
 
+/** Whether a file is executable or private, so that `get` would not restore it well without its mode. */
+export const isUnusualMode = (mode: number): boolean =>
+  (mode & constants.S_IFMT) === constants.S_IFREG && ((mode & 0o111) !== 0 || (mode & 0o004) === 0)
+
+/** Reduces the cache of a sync without modes and times to the files that may stay without them. */
+export function plainFilesOf(cached: Map<string, Listing> | undefined): Map<string, Listing> | undefined {
+  for (const { stamps, cids } of cached?.values() ?? [])
+    for (const at of cids.keys()) {
+      const { mode } = readStamp(stamps, at)
+      if ((mode & constants.S_IFMT) === constants.S_IFDIR || isUnusualMode(mode)) cids[at] = ''
+    }
+  return cached
+}
+
 export const folderOf = (path: string, names: string[], above?: Folder['above']): Folder => ({
   above,
   path,
@@ -204,8 +218,7 @@ export async function scan(
       if (listed === undefined) {
         result.files++
         result.bytes += Number(stats.size)
-        const mode = Number(stats.mode)
-        if (((mode & 0o111) !== 0 || (mode & 0o004) === 0) && stats.isFile()) result.unusualMode ??= within(path)
+        if (isUnusualMode(Number(stats.mode))) result.unusualMode ??= within(path)
       } else {
         const inner = folderOf(path.endsWith(sep) ? path : path + sep, listed, [folder, at])
         folder.folders.set(at, inner)

@@ -24,7 +24,7 @@ import { LastRuns } from './last-runs.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
 import { type Consent, findConflicts, findEmptiedFolders, findMassDeletion, refusalOf } from './risks.ts'
-import { type Listing, type Scan, type ScanOptions, scan } from './scan.ts'
+import { type Listing, plainFilesOf, type Scan, type ScanOptions, scan } from './scan.ts'
 
 /** How often a sync starts over because somebody else has changed the destination. */
 const MAX_ATTEMPTS = 8
@@ -36,6 +36,8 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'>, Consent {
   readonly source: string
   readonly path: string
   readonly options: AddOptions
+  /** The same options without modes and times. An unchanged file that was stored with these stays as it is. */
+  readonly plainOptions?: AddOptions | undefined
   /** The datacenter and the owner, as the command line names them. */
   readonly tree: readonly unknown[]
   /** Stands for the peers and the credentials. It tells destinations apart if the peer does not identify its tree. */
@@ -65,12 +67,13 @@ export async function openFolder(
   source: string,
   options: AddOptions,
   cached: ReadonlyMap<string, Listing>,
-  walk: ScanOptions
+  walk: ScanOptions,
+  plainOptions?: AddOptions
 ): Promise<{ readonly encoder: Encoder; readonly local: LocalFolder }> {
   const encoder: Encoder = await loadEncoder()
   const scanned = await scan(source, cached, walk)
   try {
-    return { encoder, local: new LocalFolder(scanned, encoder, options, walk.signal) }
+    return { encoder, local: new LocalFolder(scanned, encoder, options, walk.signal, plainOptions) }
   } catch (cause) {
     throw new CtlError(errorMessage(cause), { cause })
   }
@@ -134,13 +137,19 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
     await saving
     const [source, { cid: previous, keepMs }] = [realSource(), base]
     const rivalId = checkRival(source)
-    const cache = new CacheFile<Map<string, Listing>>(context, ['source', source, options])
+    const cacheOf = (...shape: readonly unknown[]) =>
+      new CacheFile<Map<string, Listing>>(context, ['source', source, ...shape])
+    const { plainOptions } = request
+    // Which files stay without a time depends on the destination.
+    const cache = plainOptions === undefined ? cacheOf(options) : cacheOf(options, key[1], base.tree)
+    const readCache = () => cache.read() ?? (plainOptions && plainFilesOf(cacheOf(plainOptions).read()))
     const walk = { hidden: options.hidden, excludes, isLenient: true, without, signal: context.signal }
     const { encoder, local } = await openFolder(
       source,
       options,
-      (checksum ? undefined : cache.read()) ?? new Map(),
-      walk
+      (checksum ? undefined : readCache()) ?? new Map(),
+      walk,
+      plainOptions
     )
     const saveCache = async (): Promise<void> => {
       await saving
