@@ -13,11 +13,13 @@ it('sends the options of each change, and prints the new root', async () => {
     'rm -r /a': 'rm?path=%2Fa&recursive=true',
     'chmod 0 /a': 'chmod?path=%2Fa&mode=0',
     'touch --mtime 0 /a': 'touch?path=%2Fa&mtime=0',
-    'write /a /dev/null': 'write?path=%2Fa&truncate=true',
-    'write -o 0 /a /dev/null': 'write?path=%2Fa&offset=0',
-    'write --truncate=false /a /dev/null': 'write?path=%2Fa',
+    'write /a /dev/null': 'write?path=%2Fa&truncate=true&touch=true',
+    'write --touch=false /a /dev/null': 'write?path=%2Fa&truncate=true',
+    'write --raw-leaves /a /dev/null': 'write?path=%2Fa&truncate=true&raw-leaves=true',
+    'write -o 0 /a /dev/null': 'write?path=%2Fa&offset=0&touch=true',
+    'write --truncate=false /a /dev/null': 'write?path=%2Fa&touch=true',
     'write -et -o 1KiB --raw-leaves=false /a /dev/null':
-      'write?path=%2Fa&offset=1024&create=true&truncate=true&raw-leaves=false'
+      'write?path=%2Fa&offset=1024&create=true&truncate=true&touch=true&raw-leaves=false'
   }
   for (const [line, target] of Object.entries(changes)) {
     await using peer = await FakePeer.start({ [`POST /files/${target.split('?')[0]}`]: version })
@@ -31,6 +33,7 @@ it('refuses wrong input before it sends anything', async () => {
   const faults = {
     'rm /a b': /must begin with a slash, but "b"/,
     [`mkdir /${'ü'.repeat(2048)}`]: /longer than 4096 bytes/,
+    'write --touch --raw-leaves /a /dev/null': /--touch cannot be combined/,
     'chmod 999 /a': /"999" is not an octal number/,
     'rm --if-cid= /a': /--if-cid/,
     'write --offset=-1 /a /dev/null': /--offset must be a number of bytes/,

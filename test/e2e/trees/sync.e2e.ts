@@ -105,6 +105,29 @@ it('stores no content inside a CID, from where no erasure could remove it', asyn
   await assert.rejects(peers[0]!.client.files.stat('/tiny'), { code: 'content-not-found' })
 })
 
+it('stores the times of files that are written or added, unless an option decides the CID', async () => {
+  const file = join(folder, 'dated')
+  await writeFile(file, 'dated')
+  await utimes(file, 1e9, 1e9)
+  const { files } = peers[0]!.client
+  const add = ['add', '--no-pin', '--to-files']
+  await ctl(0, ...add, '/times/added', file)
+  assert.equal((await files.stat('/times/added')).mtime, 1e9)
+  await ctl(0, ...add, '/times/plain', '--preserve=false', file)
+  assert.equal((await files.stat('/times/plain')).cid, await hashOf(file))
+  const piped = await run(
+    ['sh', '-c', 'echo piped | "$@"', 'sh', ...commandAt(0)],
+    [...add, '/times/piped', '/dev/stdin']
+  )
+  assert.equal(piped.code, 0, piped.stdout + piped.stderr)
+  await ctl(0, 'files', 'write', '--create', '/times/written', file)
+  for (const path of ['/times/piped', '/times/written']) assert.ok((await files.stat(path)).mtime! > 1e9, path)
+  await ctl(0, 'files', 'write', '--create', '--touch=false', '/times/untouched', file)
+  await files.write('/times/api', 'dated', { create: true })
+  assert.equal(await files.flush('/times/untouched'), await files.flush('/times/api'))
+  assert.equal((await files.stat('/times/api')).mtime, undefined)
+})
+
 it('knows its own version at every peer and for each owner, and sends nothing of a restored folder', async () => {
   const [mine, restored] = [join(folder, 'mine'), join(folder, 'restored')]
   await mkdir(join(mine, 'sub'), { recursive: true })

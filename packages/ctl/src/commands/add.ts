@@ -16,6 +16,7 @@ import {
 } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
+import { choosesAttributes, WITH_TIMES } from '../attribute-flags.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
@@ -78,6 +79,10 @@ export const shapeFlags: Record<string, Options> = {
   ...extendedShapeFlags
 }
 
+/** Whether `add` stores times unasked. It does for files that only a tree gets, because WebDAV clients rely on them. */
+const addsTimes = (args: Arguments): boolean =>
+  args.has('to-files') && args.flag('no-pin') && args.text('format') !== 'car' && !choosesAttributes(args)
+
 /** @throws {CtlError} if an option in `shapeFlags` is invalid */
 export function readShapeFlags(args: Arguments): Partial<AddOptions> {
   const hash = args.text('hash').toLowerCase()
@@ -106,7 +111,7 @@ export function readShapeFlags(args: Arguments): Partial<AddOptions> {
  * @throws {CtlError} if an option is invalid
  */
 function readAddFlags(args: Arguments): Partial<AddOptions> {
-  const shape = readShapeFlags(args)
+  const shape = { ...readShapeFlags(args), ...(addsTimes(args) && WITH_TIMES) }
   const format = args.choice('format', ['unixfs', 'car'], 'unixfs')
   const wrapWithDirectory = args.flag('wrap-with-directory') || (args.operands.length > 1 && !args.has('to-files'))
   if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
@@ -253,8 +258,12 @@ export const command: Command = {
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
       async function* upload(isRepeat: boolean): AsyncGenerator<AddedOutput | 'again'> {
         const open = (how?: { reusesBuffers: boolean }) => openSources(args.operands, walk, { ...how, isRepeat })
-        if (toFiles !== undefined)
-          return yield* client.files.add(toFiles, open(), { ...options, parents: true, breakLocks }, call)
+        if (toFiles !== undefined) {
+          // Standard input and URLs have no time of their own.
+          const now = addsTimes(args) && { mtime: Math.floor(Date.now() / 1000) }
+          const sources = open().map((source) => ({ ...now, ...source }))
+          return yield* client.files.add(toFiles, sources, { ...options, parents: true, breakLocks }, call)
+        }
         if (!mayUseParts(args, options)) return yield* client.add(open(), options, call)
         const isSmall = totalBytes <= ONE_REQUEST_BYTES
         if (isSmall)

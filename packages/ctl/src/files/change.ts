@@ -70,6 +70,11 @@ async function write(args: Arguments, context: Context): Promise<void> {
     truncate: args.has('truncate') ? args.flag('truncate') : !args.has('offset'),
     rawLeaves: args.has('raw-leaves') ? args.flag('raw-leaves') : undefined
   }
+  // With a time, a file of one block has a version 0 CID, and is no raw block.
+  const choosesCid = options.rawLeaves === true || options.cidVersion === 1 || options.hash !== undefined
+  if (choosesCid && args.flag('touch'))
+    throw new CtlError('option --touch cannot be combined with --raw-leaves, --cid-version 1 or --hash')
+  const touch = args.has('touch') ? args.flag('touch') : !choosesCid
   const count = readBytes(args, 'count') ?? Number.POSITIVE_INFINITY
   try {
     const { client, signal } = context
@@ -81,7 +86,7 @@ async function write(args: Arguments, context: Context): Promise<void> {
         : firstBytes(file === '-' ? process.stdin : readFile(file), count)
     await printRoot(
       context,
-      await rereading((isRepeat) => client.files.write(target, contentOf(isRepeat), options), signal)
+      await rereading((isRepeat) => client.files.write(target, contentOf(isRepeat), { ...options, touch }), signal)
     )
   } finally {
     // After a refusal, a read that is still waiting for input would keep the process alive.
@@ -104,6 +109,10 @@ export const changeCommands: readonly FilesCommand[] = [
         describe: 'Begin to write at this byte, and keep the other bytes of the file'
       },
       count: { alias: 'n', type: 'string', describe: 'Write at most this many bytes' },
+      touch: {
+        type: 'boolean',
+        describe: 'Store the current time. This is the default without --raw-leaves, --cid-version 1 and --hash'
+      },
       'raw-leaves': { type: 'boolean', describe: 'Store new content in raw blocks' },
       ...cidFlags,
       ...ifCid

@@ -90,6 +90,8 @@ export interface WriteFileOptions extends MkdirOptions {
   readonly truncate?: boolean | undefined
   /** @default true if the file's CID has version 1 */
   readonly rawLeaves?: boolean | undefined
+  /** Stores the current time with the file, as `touch` does, in the same change. */
+  readonly touch?: boolean | undefined
 }
 
 export interface TouchFileOptions extends FileCondition {
@@ -244,6 +246,7 @@ export const fileRoutes = {
       offset: integer('offset', 0),
       create: queryFlag('create'),
       truncate: queryFlag('truncate'),
+      touch: queryFlag('touch'),
       rawLeaves: unlessAbsent({ ...queryFlag('raw-leaves'), write: String }),
       ...creating
     }),

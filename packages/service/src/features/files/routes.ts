@@ -87,7 +87,9 @@ export function fileRoutes(
     const entries = isForm(raw)
       ? readUpload(raw, signal)
       : plainBody(raw, '', signal, () => confirmAdmitted(sender, signal))
-    return await filesOf(call).write(onlyFile(entries), asEdit(query), { signal })
+    const { touch, ...options } = asEdit(query)
+    const after: TreeEdit[] = touch ? [{ op: 'touch', path: options.path }] : []
+    return await filesOf(call).write(onlyFile(entries), options, { signal, after })
   })
   uploadRoute(server, routes.filesAdd, async function* (entries, call) {
     const { path, parents, overwrite, ifCid, ...options } = asEdit(call.query)
