@@ -215,8 +215,9 @@ export class Comparison {
     const { puts, skipped } = reference.planRestore(top, sinceMs ?? 0, isRewind)
     const answer = await product.files.restore(top, { sinceMs, overwrite }).catch(({ code }) => String(code))
     if (answer === 'too-large' && this.#isLow) return false
-    const isRefused = puts.length === 0 || (overwrite && !isRewind && skipped.length > 0)
-    const expected = isRefused ? (skipped.length > 0 ? 'exists' : 'not-found') : `skips ${skipped.sort()}`
+    const wouldLose = reference.keepMs === 0 && puts.some(([path]) => at(reference.tree, path) !== undefined)
+    const isRefused = wouldLose || puts.length === 0 || (overwrite && !isRewind && skipped.length > 0)
+    const expected = isRefused ? (wouldLose || skipped.length > 0 ? 'exists' : 'not-found') : `skips ${skipped.sort()}`
     const found = typeof answer === 'string' ? answer : `skips ${answer.entries?.skipped.toSorted()}`
     demand(found === expected, 'wrong-restore', () => `${top} gives "${found}", not "${expected}"`)
     if (isRefused) return false

@@ -165,6 +165,14 @@ describe('the restore of a folder', () => {
       assert.deepEqual([found.tree, found.rows], [`{d: ${tree}}`, rows])
     })
 
+  it('replaces nothing that the tree would not keep', async () => {
+    const { product } = await after('write /d/a x; write /d/a y; keep 0; write /d/a z')
+    await assert.rejects(
+      product.files.restore('/d', { sinceMs: 1, overwrite: true }),
+      /no retention period.*files keep/
+    )
+  })
+
   it('does not go on to later versions if it is repeated', async () => {
     const { product } = await after('write /d/a x; write /d/a y; write /d/a z; rm /d/a; undo /d 0 force')
     await assert.rejects(product.files.restore('/d', { sinceMs: 1, overwrite: true }), { code: 'not-found' })

@@ -72,7 +72,8 @@ export class Product {
   }
 
   get #record() {
-    return { tree: '', root: this.current.root, outerRoot: this.current.outer, revision: this.#revision }
+    const { root, outer: outerRoot } = this.current
+    return { tree: '', root, outerRoot, revision: this.#revision, keepMs: this.keepMs }
   }
 
   *#lastVersions() {

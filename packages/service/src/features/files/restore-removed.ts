@@ -20,6 +20,7 @@ const NAMED_PATHS = 1000
 export interface RestoreComponents {
   readonly tree: string
   readonly history: History
+  keepMs(): Promise<number>
   openEditor(root: string): ThreadEditor
   send(change: Change): Promise<TreeVersion>
 }
@@ -102,6 +103,12 @@ async function restoreFolder(
     const cause = isRewind ? 'is denied or has invalid names' : 'already exists with other content, or is denied'
     throw new TreeEditError('exists', `nothing was restored: ${paths} ${cause}${advice}`)
   }
+  const replaced = restored.find(({ replaces }) => replaces !== undefined)
+  if (replaced !== undefined && (await parts.keepMs()) === 0)
+    throw new TreeEditError(
+      'exists',
+      `nothing was restored: the tree has no retention period, so the present content of files such as ${JSON.stringify(replaced.path)} would be lost. Set a period with quorate-ctl files keep, or leave out --force`
+    )
   if (restored.length === 0) {
     const when = sinceMs === undefined ? '' : ` since ${new Date(sinceMs).toJSON()}`
     throw new TreeEditError('not-found', `${top} has no removed version${when} that differs from the present one`)

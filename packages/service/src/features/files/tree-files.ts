@@ -424,7 +424,8 @@ export class TreeFiles implements FilesApi {
     const tree = this.#tree
     const open = (root: CidString) => openEditor(this.#parts.connector, root, signalOf(call), undefined, tree)
     const send = (change: Change): Promise<Changed> => this.send(change, call)
-    return await restoreRemoved({ tree, history, openEditor: open, send }, cleanPath(path), options)
+    const keepMs = () => this.keepMs(call)
+    return await restoreRemoved({ tree, history, keepMs, openEditor: open, send }, cleanPath(path), options)
   }
 
   async purge(path: string, call: AbortOptions = {}): ReturnType<FilesApi['purge']> {
