@@ -108,6 +108,16 @@ it('denies and erases all versions of a secret that was synced, by its path', as
     await ctl('erase', '--yes', '--reason', 'leak', '--owner', 'ann', '/data/.env')
     assert.deepEqual(await left(), [false, false, false])
 
+    // A time does not hide a file that only a snapshot still has.
+    const [snapped, secret] = [join(source, 'snapped'), randomBytes(1000)]
+    fs.writeFileSync(snapped, secret)
+    await ctl('pin', 'add', '--wait', (await ctl('sync', '-q', source, '/snap')).trim())
+    await ctl('files', 'rm', '-r', '/snap')
+    await ctl('files', 'purge', '/snap')
+    await ctl('erase', '--yes', '--reason', 'leak', (await ctl('add', '-Q', snapped)).trim())
+    assert.equal(await has(peer, secret.subarray(0, 20)), false)
+    fs.rmSync(snapped)
+
     // A time neither hides a file from an erasure, nor lets it back in.
     for (const bytes of [1000, 300_000]) {
       const [file, content] = [join(source, 'timed'), randomBytes(bytes)]

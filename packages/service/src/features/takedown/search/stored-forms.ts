@@ -5,19 +5,12 @@
 
 import { errorCode, errorMessage, Semaphore } from '@quorate/base'
 import type { CidString, Variants } from '@quorate/client/api'
-import { localBlock } from '@quorate/ipfs/dag'
 import type { PeerParts } from '../../feature.ts'
 import { searchMethods } from '../calls.ts'
 import { inPages } from './local-search.ts'
 
 /** Each form becomes a denial, and costs an erasure one search. */
 export const MAX_FORMS = 200
-/** What truncating leaves of a chunk: a raw block, and the two types of UnixFS leaves. */
-const EMPTY_CHUNKS = [
-  'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
-  'QmejyB5JSYNMcJeQbXuPj4W1DM23DxsWrU42JQFqy3Z7Xe',
-  'QmaRwA91m9Rdfaq9u3FH1fdMVxw1wFPjKL38czkWMxh3KB'
-]
 
 export type FindForms = (cids: readonly CidString[], timeoutMs: number, signal: AbortSignal) => Promise<Variants>
 
@@ -38,11 +31,9 @@ export function connectForms(
     if (walk === undefined) throw new Error('its IPFS node cannot search')
     const roots = trees.map(({ root, outerRoot }) => ({ cid: outerRoot ?? root, mode: 'recursive' }) as const)
     const found = [...(await walk.among(roots, call))]
-    // Snapshots may have such files too. Reading all pins takes long, so it needs a sign that there are any.
-    const chunks = await Promise.all(EMPTY_CHUNKS.map((cid) => localBlock(connector, cid, call).catch(() => undefined)))
-    if (chunks.some((bytes) => bytes !== undefined))
-      for await (const page of inPages(connector.pinLs(call)))
-        if (found.push(...(await walk.among(page, call))) > MAX_FORMS) break
+    // Snapshots and shares may have such files too, and any pin can be a snapshot.
+    for await (const page of inPages(connector.pinLs(call)))
+      if (found.push(...(await walk.among(page, call))) > MAX_FORMS) break
     return found.slice(0, MAX_FORMS + 1)
   }
   const here = async (cids: readonly CidString[], signal: AbortSignal) => ({
