@@ -121,7 +121,8 @@ export async function carryVersions(
       const [source, target] = [versionsOf({ untilMs, path }), versionsOf({ untilMs, path: next })]
       // This reads no block of the versions.
       if (path !== from && !paths.has(next)) relocation.edits.push({ op: 'mv', from: source, path: target })
-      else
+      // Renaming many files onto one name must not pile up versions without a limit.
+      else if ((await timesIn(removed, target)).length < REMEMBERED.versions)
         for (const removedAtMs of await timesIn(removed, source))
           await relocation.move({ path, untilMs, removedAtMs }, next)
     }
