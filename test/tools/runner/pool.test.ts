@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runInPool } from './pool.ts'
 
-it('runs three items at a time, and up to six while a processor is idle', async (t) => {
+it('runs two items at a time, and up to six while a processor is idle', async (t) => {
   let idle = 0
   t.mock.method(os, 'cpus', () => [{ times: { idle } }])
   syncBuiltinESMExports()
@@ -17,8 +17,8 @@ it('runs three items at a time, and up to six while a processor is idle', async 
     t.mock.timers.tick(1_500)
     return ends.length
   }
-  assert.deepEqual([0, 1_000, 100, 1_000, 1_000, 1_000].map(begunAfter), [3, 4, 4, 5, 6, 6])
-  for (const end of ends.slice(0, 4)) end()
+  assert.deepEqual([0, 500, 100, 1_000, 1_000, 1_000, 1_000].map(begunAfter), [2, 3, 3, 4, 5, 6, 6])
+  for (const end of ends.slice(0, 5)) end()
   await nextTurn()
   assert.equal(ends.length, 7)
   for (const end of ends) {

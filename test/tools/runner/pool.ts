@@ -2,13 +2,18 @@
 
 import { availableParallelism, cpus } from 'node:os'
 
-/** So many always run. Further ones begin only while processors are idle, so a loaded machine gets no more. */
-const LEAST = 3
+/**
+ * So many always run. Further ones begin only while processors are idle, because a test that waits for a processor
+ * keeps its daemons sending heartbeats for longer.
+ */
+const LEAST = 2
+/** A container with a quota sees idle processors that it may not use. */
+const MOST_WITH_QUOTA = 3
 const MOST = 6
 /** Longer than the usual pause between two busy phases of a test. */
 const SAMPLE_MS = 1_500
 /** The part of a processor that must have been idle during a sample. */
-const IDLE_PROCESSORS = 0.5
+const IDLE_PROCESSORS = 0.3
 
 const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0)
 
@@ -24,8 +29,7 @@ export async function runInPool<T>(items: readonly T[], run: (item: T) => Promis
     })
     running.add(task)
   }
-  // A container with a quota sees idle processors that it may not use.
-  const most = availableParallelism() < cpus().length ? LEAST : MOST
+  const most = availableParallelism() < cpus().length ? MOST_WITH_QUOTA : MOST
   let lastIdleMs = idleMs()
   using _sampler = setInterval(() => {
     const nowIdleMs = idleMs()
