@@ -18,10 +18,12 @@ interface Extent {
 }
 
 const USUAL: Extent = { levels: 32, bytes: 512 }
-/** What the search may read for a usual destination. */
+/** What the searches of one editor may read for usual destinations. They must leave its budget to the edits. */
 const BRIEF = { blocks: 512, bytes: 8 * 1024 * 1024 } as const
 /** A link takes more bytes than this, in addition to its name. */
 const LINK_BYTES = 32
+
+const readBy = new WeakMap<EditBlocks, { blocks: number; bytes: number }>()
 
 const extentOf = (names: readonly string[]): Extent => ({
   levels: names.length,
@@ -44,7 +46,7 @@ export async function refuseLongPaths(
   const maxBytes = start.bytes > before.bytes ? MAX_PATH_BYTES : Number.POSITIVE_INFINITY
   const isBrief = start.levels <= USUAL.levels && start.bytes <= USUAL.bytes
   const waiting: (Extent & { readonly link: Link })[] = []
-  const read = { blocks: 0, bytes: 0 }
+  const read = readBy.getOrInsert(blocks, { blocks: 0, bytes: 0 })
 
   function add(link: Link, { levels, bytes }: Extent): void {
     if (levels > maxLevels || bytes > maxBytes) {
@@ -64,7 +66,7 @@ export async function refuseLongPaths(
     read.blocks++
     try {
       const { type, fanout, links, data } = await blocks.open(next)
-      read.bytes += (data?.length ?? 0) + LINK_BYTES * links.length
+      read.bytes += links.reduce((sum, { name }) => sum + LINK_BYTES + name.length, data?.length ?? 0)
       const digits = type === 'shard' ? (Number(fanout) - 1).toString(16).length : 0
       for (const link of type === 'directory' || type === 'shard' ? links : [])
         if (digits > 0 && link.name.length === digits) add(link, { levels, bytes })
