@@ -121,7 +121,7 @@ export class Comparison {
       case 'restore':
         return await this.#restore(path, other, more[1] ?? '')
       case 'undo': {
-        // The time is that of a version, so that it divides the past.
+        // Use the time of a saved version, so that some versions lie before it and some after.
         const times = reference.past.map(({ atMs }) => atMs).sort()
         const sinceMs = other === 'all' ? undefined : (times[Number(other) % times.length] ?? 1)
         const isForced = more[1] === 'force'

@@ -157,7 +157,7 @@ export const peerOperations: Operations = {
         demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
         return true
       }
-      // The consent excuses the loss of kept content, but not that of a pin.
+      // With `--allow-loss`, the content of a removed pin may be lost. The content of a pin may not.
       if (isForced)
         for (const entry of world.entries) if (entry.owed > Math.max(entry.pin.extent, entry.awaiting)) entry.destroy()
       await cluster.forget(peer)
