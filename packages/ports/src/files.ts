@@ -36,8 +36,12 @@ export interface TreeState extends TreeVersion, TreeCopies {
   readonly holders: readonly PeerIdString[]
   /** The size of the distinct blocks, including those of removed files. Undefined if no holder has measured it yet. */
   readonly bytes: number | undefined
+  /** The part of `bytes` that only removed files need. Undefined if it has not been measured. */
+  readonly removedBytes: number | undefined
   /** The retention period. */
   readonly keepMs: number
+  /** True for the default history, which gives way when a quota or a disk needs the room. */
+  readonly givesWay: boolean
   /** Whether strangers can get the tree and its past. */
   readonly isPublic: boolean
 }
@@ -175,7 +179,7 @@ export interface FilesApi {
   write(
     content: AsyncIterable<Uint8Array>,
     options: WriteOptions,
-    call?: Pick<TreeUploadOptions, 'signal' | 'replacedBytes'> & { readonly after?: readonly TreeEdit[] }
+    call?: AbortOptions & { readonly after?: readonly TreeEdit[] }
   ): Promise<TreeVersion>
   /** Fetches the content at an `/ipfs/` or `/ipns/` path to the holders, and then applies the edits for its CID. */
   copy(source: string, editsFor: EditsFor, call?: AbortOptions): Promise<TreeVersion & { readonly cid: CidString }>

@@ -127,7 +127,7 @@ it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded 
   await until('the files have decided the policy', async () => fromFiles.test((await first.ctl('policy')).stdout))
   await restart(client, defaultPrograms)
 
-  for (const server of servers) await until('the cluster has level 18', async () => (await levelOf(server)) === 18)
+  for (const server of servers) await until('the cluster has level 19', async () => (await levelOf(server)) === 19)
   // Until now, a gateway has also passed on what a member of the old release gave it.
   for (const peer of peers) {
     await gateways.untilWithholds(peer, content.secrets)

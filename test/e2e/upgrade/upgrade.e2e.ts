@@ -50,7 +50,7 @@ async function assertPrivacy(peer: Daemon, gateways: Gateways, cids: readonly st
   for (const cid of cids) await gateways.assertServes(peer, cid)
 }
 
-const untilNewestLevel = (peer: Daemon) => until('the cluster has level 18', async () => (await levelOf(peer)) === 18)
+const untilNewestLevel = (peer: Daemon) => until('the cluster has level 19', async () => (await levelOf(peer)) === 19)
 
 /** Reads the files from each peer while the others cannot send them. */
 async function assertEachHolds(peers: readonly Daemon[], cids: readonly string[]): Promise<void> {

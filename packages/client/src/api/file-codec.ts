@@ -66,8 +66,12 @@ const treeStatus = {
   holders: s.strings(s.peerId),
   /** The size of the distinct blocks, including those of removed files. Undefined if it has not been measured yet. */
   bytes: s.orUndefined(s.integer),
+  /** The part of `bytes` that only removed files need. Absent if it has not been measured. */
+  removedBytes: s.optional(s.orUndefined(s.integer)),
   /** How long removed files are kept. */
   keepMs: s.integer,
+  /** True for the default history, which gives way when a quota or a disk needs the room. */
+  givesWay: s.optional(s.boolean),
   /** Whether strangers can get the tree and its removed files. */
   isPublic: s.named('public', s.boolean)
 }

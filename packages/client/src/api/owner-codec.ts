@@ -63,7 +63,11 @@ const owner = {
   /** The size of the content that the owner has removed but the peers have not deleted yet. Absent if it is 0. */
   leftoverBytes: s.optional(s.integer),
   /** The size of the content that is kept beyond the quota while content is being replaced. Absent if it is 0. */
-  temporaryBytes: s.optional(s.integer)
+  temporaryBytes: s.optional(s.integer),
+  /** The size of the blocks that only the removed files of the owner's tree need. Absent if it is 0. */
+  removedBytes: s.optional(s.integer),
+  /** The part of `removedBytes` that gives way when the room is needed, and is not in `bytes`. Absent if it is 0. */
+  softBytes: s.optional(s.integer)
 }
 export interface Owner extends s.Shape<typeof owner> {}
 export const ownerCodec: Codec<Owner> = s.object('owner', owner)

@@ -45,8 +45,8 @@ export interface LeaseRequest {
 export interface Leased {
   /** The nodes on which all roots are complete and synced. */
   readonly nodes: readonly PeerIdString[]
-  /** The size of the distinct blocks of the last root. */
-  readonly bytes: number
+  /** The size of the distinct blocks of each root. */
+  readonly sizes: readonly number[]
 }
 
 export interface LeaseFeatures {

@@ -35,7 +35,7 @@ it('keeps leased content through an unpin, a restart and a collection, until the
   const { holder, ask } = await startTwo(t)
   const dag = randomDag(3)
   const bytes = dag.blocks.reduce((sum, block) => sum + block.bytes.length, 0)
-  assert.equal((await ask(dag))?.bytes, bytes)
+  assert.deepEqual((await ask(dag))?.sizes, [bytes])
   await holder.connector.unpin(dag.root)
   await holder.connector.stop()
   const again = await start(t, holder.folder)

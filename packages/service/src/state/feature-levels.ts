@@ -24,8 +24,11 @@ export const PIN_REQUESTS_LEVEL = 18
 /** The level at which the locks of WebDAV clients are in the log, and bind every change of a tree. */
 export const LOCKS_LEVEL = 18
 
+/** The level at which trees keep removed files by default, and record how much of their size gives way. */
+export const DEFAULT_HISTORY_LEVEL = 19
+
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 18
+export const SUPPORTED_LEVEL = 19
 
 /**
  * The request needs a feature that stays off until every server supports it. Another peer recognizes this error by the

@@ -71,7 +71,7 @@ export class Leasing {
     for (const node of nodes) {
       void (node === '' ? own : this.#ask(node, isPublic, { leases, records, bytes })).then((sizes) => {
         if (sizes.length < leases.length || sizes.includes(undefined)) spare--
-        else if (granted.push(node) === count) answered.resolve({ nodes: [...granted], bytes: sizes.at(-1)! })
+        else if (granted.push(node) === count) answered.resolve({ nodes: [...granted], sizes: sizes as number[] })
         if (spare < 0) answered.resolve(undefined)
       })
     }

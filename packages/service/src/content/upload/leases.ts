@@ -31,8 +31,8 @@ export interface LeasedCopies {
   /** The copies count only for a write that commits before the cluster passes this fence. */
   readonly fence: number
   readonly peers: readonly PeerIdString[]
-  /** The size of the last root. */
-  readonly bytes: number
+  /** The size of each root. */
+  readonly sizes: readonly number[]
 }
 
 /** Returns undefined unless the minimum number of holders have synced all roots. */
@@ -52,5 +52,5 @@ export async function leaseCopies(
   if (fence === undefined) return undefined
   const leases = roots.map((root) => ({ ...root, fence }))
   const leased = await features?.request({ leases, blocks, nodes: [...peers.keys()], count: minimum, isPublic }, call)
-  return leased && { fence, peers: leased.nodes.map((node) => peers.get(node)!), bytes: leased.bytes }
+  return leased && { fence, peers: leased.nodes.map((node) => peers.get(node)!), sizes: leased.sizes }
 }

@@ -27,7 +27,7 @@ import { decodePin, encodePin, privacyBits } from '../../state/pins/pin-codec.ts
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 import { isMarked } from '../../state/pins/stored-claims.ts'
 import type { StateView } from '../../state/pinset-state.ts'
-import { isEmptyVersion } from '../../state/trees/stored-tree.ts'
+import { isEmptyVersion, totalBytesOf } from '../../state/trees/stored-tree.ts'
 import { pinOfTree } from '../../state/trees/tree-writes.ts'
 import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
@@ -333,13 +333,13 @@ async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<
     if (claims.length > 0) yield claims.map((claim) => ({ ...claim, pin: escaped(claim.pin) }))
   }
   for await (const page of view.treePages({ signal })) {
-    const trees = page.flatMap(({ id, current, bytes, keepMs, isPublic }): (Uint8Array | SavedClaim)[] => {
+    const trees = page.flatMap(({ id, current, keepMs, isPublic, ...sizes }): (Uint8Array | SavedClaim)[] => {
       // An empty tree must not count as a pin, or a backup of an emptied cluster could displace the last useful one.
       if (current === undefined || isEmptyVersion(current)) return []
       const pin = { ...pinOfTree(id, current, current.outer ?? current.root), name: `files${id && ` of ${id}`}` }
       if (keepMs !== undefined) pin.metadata = { ...pin.metadata, [TREE_RETENTION]: String(keepMs) }
       if (isPublic) pin.metadata = { ...pin.metadata, [publicTreeMark]: 'true' }
-      return [id === '' ? encodePin(pin) : { owner: id, pin, bytes }]
+      return [id === '' ? encodePin(pin) : { owner: id, pin, bytes: totalBytesOf(sizes) }]
     })
     if (trees.length > 0) yield trees
   }

@@ -22,9 +22,13 @@ const record = z.object({
   root: cid,
   outerRoot: cid.optional(),
   revision: count,
+  /** The sizes of an owner's tree, as in `StoredTree`. */
   bytes: count,
+  removedBytes: count.optional(),
+  softBytes: count.optional(),
   ...factors,
   keepMs: count,
+  givesWay: z.boolean().optional(),
   isPublic: z.boolean().optional(),
   /** The last sync to the `destination` that `read` was asked about. */
   lastSync: lastSync.optional()

@@ -49,6 +49,8 @@ export interface Change extends LockRights {
   readonly isRewrite?: boolean | undefined
   /** Set if `removed` deletes the buckets whose time has passed. */
   readonly isExpiry?: boolean | undefined
+  /** Makes the default history give way by about this much (`dropOldest`), after the edits. */
+  readonly freeBytes?: number | undefined
   /** A sync sets this to its destination path, so that the tree records the result. */
   readonly synced?: string | undefined
   /** Names the job of a sync. The change then commits even if it alters no file. */
@@ -127,6 +129,7 @@ const change = z.object({
   arrivedBytes: count.optional(),
   isRewrite: flag,
   isExpiry: flag,
+  freeBytes: count.optional(),
   lockTokens: z.array(z.string()).optional(),
   breaksLocks: flag,
   synced: z.string().optional(),

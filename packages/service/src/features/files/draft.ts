@@ -9,6 +9,7 @@ import { clusterClock } from '@quorate/rules'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
+import { dropOldest, type Retention, surveyPast } from './default-history.ts'
 import { locksInTheWay, watchLocked } from './lock-check.ts'
 import type { Peer } from './needs.ts'
 import type { PurgedEntry } from './purged-files.ts'
@@ -18,9 +19,7 @@ import { applyWithMoves, carryVersions, type Move, recentRenames, returnVersions
 import { dropResults, pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 
-export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
-  /** How long deleted and overwritten files are kept. */
-  readonly keepMs: number
+export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'>, Retention {
   /** Returns the locks that the tree has now. @default none */
   readonly locks?: () => readonly FileLock[]
 }
@@ -30,7 +29,7 @@ export async function openDraft(
   { id, current }: StoredTree,
   signal: AbortSignal
 ): Promise<Draft> {
-  const { connector, denyList, keepMs } = parts
+  const { connector, denyList, keepMs, givesWay } = parts
   const renames = recentRenames(connector)
   let mayReadDenied = true
   /** The roots after the last change that has succeeded. Undefined before the first one. */
@@ -54,6 +53,7 @@ export async function openDraft(
   let storedRemoved: Promise<CidString> | undefined
   const hasPast = current?.outer !== undefined
   let freedBytes = 0
+  let droppedBytes = 0
   const purged: PurgedEntry[] = []
   const rootOf = async (editor: ThreadEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
@@ -86,7 +86,7 @@ export async function openDraft(
   async function timesOf(batch: BatchMemory): Promise<SaveTimes> {
     await clusterClock.whenKnown(signal)
     batch.times ??= { nowMs: clusterClock.now(), untilMs: clusterClock.after(keepMs) }
-    return { ...batch.times, keepMs }
+    return { ...batch.times, keepMs, givesWay }
   }
 
   /** @returns the entries that are permanently gone */
@@ -187,6 +187,7 @@ export async function openDraft(
         const checkLocks = await watchLocked(files, locks)
         const gone = await edit(change, batch)
         await checkLocks()
+        if (change.freeBytes) droppedBytes = await dropOldest(removed, files, change.freeBytes)
         const isUntouched = before.removed === EMPTY_FOLDER && keepMs === 0 && !change.removed?.length
         roots = { files: await rootOf(files), removed: isUntouched ? EMPTY_FOLDER : await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
@@ -204,9 +205,12 @@ export async function openDraft(
       // An edit fails if its path has other content in this attempt. The next search then finds the right path.
       for (const lost of batch.lost)
         await draft.apply({ removed: [lost], isRewrite: true }, batch).catch(() => undefined)
+      droppedBytes = 0
+      if (batch.shortage) await draft.apply({ freeBytes: batch.shortage.bytes, isRewrite: true }, batch)
+      const counts = { freedBytes, droppedBytes, purged }
       if (roots?.removed === EMPTY_FOLDER) {
         const { root, blocks } = await files.finish()
-        return { root: root.cid, blocks, expiresAtMs: undefined, freedBytes, purged }
+        return { root: root.cid, blocks, expiresAtMs: undefined, hasSoft: false, firmBytes: 0, ...counts }
       }
       const root = (await files.linkAt('/'))!
       const outer = files.fork(EMPTY_FOLDER)
@@ -214,10 +218,12 @@ export async function openDraft(
         { op: 'put', path: '/files', ...root },
         { op: 'put', path: '/removed', ...(await removed.linkAt('/'))! }
       ])
-      const expiries = (await removed.namesAt('/')).map(Number).map(Math.ceil).filter(Number.isSafeInteger)
+      const buckets = (await removed.namesAt('/')).map(Number)
+      const past = await surveyPast(removed, buckets)
+      const expiries = buckets.map(Math.ceil).filter(Number.isSafeInteger)
       const expiresAtMs = expiries.length === 0 ? undefined : Math.min(...expiries)
       const { root: top, blocks } = await outer.finish()
-      return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes, purged }
+      return { root: root.cid, outer: top.cid, blocks, expiresAtMs, ...past, ...counts }
     }
   }
   return draft

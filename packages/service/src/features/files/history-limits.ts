@@ -7,6 +7,8 @@ export const historyLimits = {
   judgedFiles: 64,
   /** For this long after a file was renamed, a new file under the old name gets the versions back. */
   renameMs: 60_000,
+  /** When the default history gives way, it looks for the oldest among this many versions of a bucket. */
+  sortedVersions: 20_000,
   /** The memory in which one request notes the paths that it has compared. Its cache of folders may take as much. */
   memoryBytes: { operators: 32e6, owner: 4e6 },
   /** How long a request may compare or search folders. Reverse proxies usually end a silent request after a minute. */

@@ -5,6 +5,7 @@
  * - `local-trees.ts` and `remote-trees.ts` take each change to the leader.
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
  * - `save-versions.ts` keeps deleted and overwritten files, and `upkeep.ts` lets them expire.
+ * - `default-history.ts` drops the oldest of them when a quota or a disk needs the room.
  * - `history.ts` finds the versions of a path, `removed-list.ts` lists them, and `purge.ts` deletes them.
  * - `webdav/` serves the trees over WebDAV. `local-locks.ts` takes its locks, and `lock-check.ts` enforces them.
  * - `published-search.ts` finds the public pins that share blocks with a private tree.
@@ -15,17 +16,19 @@ import type { TreesApi } from '@quorate/ports'
 import { answer, relay } from '../../client-role/relay.ts'
 import { VisibilitySurvey } from '../../pins/copies/visibility-survey.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
-import { SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
+import { DEFAULT_HISTORY_LEVEL, SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
+import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Feature, FeatureParts } from '../feature.ts'
-import { refuseExcess } from '../owners/index.ts'
+import { bytesBesideTree, lastingBytes, refuseExcess } from '../owners/index.ts'
 import { publishedCalls, treeMethods, treeReads, treeWrites } from './calls.ts'
 import { broughtBy } from './change.ts'
 import { awaitMinimum, leaseVersion } from './copies.ts'
+import { type Retention, retentionOf } from './default-history.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
 import { bindingLocks } from './local-locks.ts'
-import { LocalTrees } from './local-trees.ts'
+import { LocalTrees, type LocalTreesComponents } from './local-trees.ts'
 import { answerSearches } from './lost-files.ts'
 import type { Peer, Server } from './needs.ts'
 import { PublishedSearches } from './published-search.ts'
@@ -50,14 +53,18 @@ export const files = {
   routes: fileRoutes,
   onServer(peer, server) {
     const holders = new TreeHolders({ ...peer, ...server })
-    const queue = createQueue(peer, server, holders)
-    const link = new LocalTrees({ ...peer, ...server, holders, queue })
+    const space = createSpace(peer, server)
+    const retention = (tree: StoredTree): Retention =>
+      retentionOf(tree, peer.policy.keepRemovedMs, server.consensus.hasLevel(DEFAULT_HISTORY_LEVEL))
+    const queue = createQueue(peer, server, { holders, space, retention })
+    const link = new LocalTrees({ ...peer, ...server, holders, queue, retention })
     // The worker's changes are the cluster's own, so a leader in follower mode makes them too.
     const own = { ...peer, link, refuseIfReadOnly: () => undefined }
     const upkeep = new Upkeep({
       trees: () => server.state.trees(),
       isLeader: server.isLeader,
       queue,
+      space,
       connector: peer.connector,
       send: (tree, change, call) => new TreeFiles(own, tree).send(change, call),
       commonTime: (call) => server.servers.commonTime(call)
@@ -85,28 +92,38 @@ export const files = {
     onEveryPeer(peer, remoteTrees(client), relay(publishedCalls, client), () => answerSearches(peer))
 } satisfies Feature<Api, Peer, Server>
 
-function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueue {
+function createSpace(peer: Peer, server: Server): TreeSpace {
+  return new TreeSpace({
+    add: (...stray) => peer.features.hooks.strays!.add(...stray),
+    whenSwept: (owner, signal) => peer.features.hooks.strays!.whenSwept(owner, signal),
+    quotaOf: (owner) => server.state.owners.all.get(owner)?.quotaBytes ?? 0,
+    bytesBeside: (owner) => bytesBesideTree(server.state, owner),
+    lastingBytesBeside: (owner, signal) => lastingBytes(server.state, owner, signal),
+    claimedBytes: async (owner, cid) => (await server.state.owners.content(owner, cid))?.bytes ?? 0,
+    refuseExcess(owner, addedBytes) {
+      // The state machine judges a change that raises the usage.
+      if (addedBytes <= 0) refuseExcess(server.state.owners.all.get(owner), addedBytes)
+    }
+  })
+}
+
+function createQueue(
+  peer: Peer,
+  server: Server,
+  { holders, space, retention }: Pick<LocalTreesComponents, 'holders' | 'retention'> & { readonly space: TreeSpace }
+): TreeQueue {
   const { connector, denyList } = peer
   return new TreeQueue({
     trees: () => server.state.trees(),
     consensus: server.consensus,
     isLeader: server.isLeader,
     recordsJobs: () => server.raft.status().level >= SAFE_DEFAULTS_LEVEL,
+    recordsPast: () => server.consensus.hasLevel(DEFAULT_HISTORY_LEVEL),
     holders,
-    space: new TreeSpace({
-      add: (...stray) => peer.features.hooks.strays!.add(...stray),
-      whenSwept: (owner, signal) => peer.features.hooks.strays!.whenSwept(owner, signal),
-      quotaOf: (owner) => server.state.owners.all.get(owner)?.quotaBytes ?? 0,
-      claimedBytes: async (owner, cid) => (await server.state.owners.content(owner, cid))?.bytes ?? 0,
-      refuseExcess(owner, addedBytes) {
-        // The state machine judges a change that raises the usage.
-        if (addedBytes <= 0) refuseExcess(server.state.owners.all.get(owner), addedBytes)
-      }
-    }),
+    space,
     draft(tree, signal) {
-      const keepMs = tree.keepMs ?? peer.policy.keepRemovedMs
       const locks = () => bindingLocks(server.state, tree.id)
-      return openDraft({ connector, denyList, keepMs, locks }, tree, signal)
+      return openDraft({ connector, denyList, ...retention(tree), locks }, tree, signal)
     },
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)

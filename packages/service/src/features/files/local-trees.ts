@@ -16,7 +16,7 @@ import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { ownerClaimant, UPLOAD } from '../../state/pins/claims.ts'
 import { LINEAGE } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
-import { EMPTY_ROOT, treeIn } from '../../state/trees/stored-tree.ts'
+import { EMPTY_ROOT, type StoredTree, treeIn } from '../../state/trees/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
 import { OwnerLog, uploadedBytes } from '../owners/index.ts'
 import {
@@ -29,6 +29,7 @@ import {
   treeWrites
 } from './calls.ts'
 import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
+import type { Retention } from './default-history.ts'
 import type { TreeHolders } from './holders.ts'
 import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
 import { LocalLocks } from './local-locks.ts'
@@ -38,10 +39,11 @@ import type { TreeQueue } from './queue.ts'
 const BARRIER_MS = 15_000
 
 export interface LocalTreesComponents
-  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'policy' | 'members'>,
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'members'>,
     Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks' | 'privacySwitch'> {
   readonly holders: TreeHolders
   readonly queue: TreeQueue
+  readonly retention: (tree: StoredTree) => Retention
 }
 
 export class LocalTrees implements TreeLink {
@@ -129,16 +131,17 @@ export class LocalTrees implements TreeLink {
   }
 
   #recordOf(tree: string): TreeRecord {
-    const { state, holders } = this.#parts
+    const { state, holders, retention } = this.#parts
     const stored = treeIn(state.trees(), tree)
-    const { current, revision, bytes, keepMs = this.#parts.policy.keepRemovedMs } = stored
+    const { current, revision, bytes, past } = stored
     const roots = { root: current?.root ?? EMPTY_ROOT, outerRoot: current?.outer }
     return {
       tree,
       ...roots,
       revision,
       bytes,
-      keepMs,
+      ...past,
+      ...retention(stored),
       ...(stored.isPublic && { isPublic: true }),
       ...holders.copiesOf(stored)
     }

@@ -24,6 +24,7 @@ import {
   type StoredTree,
   type StoredTrees,
   type TreeRoots,
+  totalBytesOf,
   treeIn,
   wasApplied
 } from '../../state/trees/stored-tree.ts'
@@ -31,11 +32,12 @@ import { switchLimits, type TreeOperation } from '../../state/trees/tree-ops.ts'
 import type { Placement } from './calls.ts'
 import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutcome, type Verdict } from './change.ts'
 import { MissingCopiesError, type NewVersion } from './copies.ts'
+import { nextShortage, type Shortage } from './default-history.ts'
 import type { TreeHolders } from './holders.ts'
 import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import type { PurgedEntry } from './purged-files.ts'
 import { awaitReturning } from './returning-writers.ts'
-import { onlyRemoves, rootsOfChange, type TreeSpace } from './tree-space.ts'
+import { onlyRemoves, rootsOfChange, sizesOf, type TreeSpace } from './tree-space.ts'
 
 /** The next version of a tree while it is being built. Implemented in `draft.ts`. */
 export interface Draft extends Disposable {
@@ -52,6 +54,11 @@ export interface Built extends TreeRoots {
   readonly blocks: readonly IpfsBlock[]
   readonly expiresAtMs: number | undefined
   readonly freedBytes: number
+  /** What `dropOldest` has returned for the batch's shortage. */
+  readonly droppedBytes: number
+  /** See `surveyPast`. */
+  readonly hasSoft: boolean
+  readonly firmBytes: number
   /** What the changes have purged. */
   readonly purged: readonly PurgedEntry[]
 }
@@ -62,6 +69,7 @@ export interface BatchMemory {
   times?: { readonly nowMs: number; readonly untilMs: number }
   /** Edits that drop the removed files of which no holder has all blocks. Keeping them would fail every change. */
   readonly lost: TreeEdit[]
+  shortage?: Shortage | undefined
 }
 
 export interface TreeQueueComponents {
@@ -70,6 +78,8 @@ export interface TreeQueueComponents {
   readonly isLeader: () => boolean
   /** Whether the cluster has the feature level for recording the jobs of syncs. */
   readonly recordsJobs: () => boolean
+  /** Whether it has the feature level for recording the size of removed files. */
+  readonly recordsPast: () => boolean
   readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure' | 'findLost'>
   readonly space: TreeSpace
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
@@ -142,6 +152,8 @@ const isUncertain = (error: unknown): boolean =>
   !(error instanceof ApiError) || error.code === 'no-leader' || error.code === 'consensus-unavailable'
 
 const versionOf = ({ current, revision }: StoredTree): TreeVersion => ({ root: current?.root ?? EMPTY_ROOT, revision })
+
+const keyOf = (changes: readonly Waiting[]): string => changes.map(({ id }) => id).join()
 
 const isRemoved = (file: LostFile): boolean => file.isRemoved
 
@@ -329,7 +341,8 @@ export class TreeQueue {
   }
 
   /**
-   * Tries to commit changes from the front of `candidates`, and answers those that it settles.
+   * Tries to commit changes from the front of `candidates`, and answers those that it settles. If the default history
+   * must give way for them, it only notes that for the next attempt.
    *
    * @param most - the maximum number of changes that may alter the tree
    * @returns false if the tree was changed or its staged version was cancelled meanwhile
@@ -368,8 +381,19 @@ export class TreeQueue {
       // A rollback fetches from a peer that need not be a holder, so the holders cannot tell what is lost.
       await this.#awaitCopies(changing.some(({ change }) => change.from) ? undefined : tree.current, version)
     }
+    const measure = (cid: CidString): Promise<number> => holders.measure(cid, placement, { signal })
+    const measured = tree.id === '' ? [0] : (leased?.sizes ?? (await Promise.all(rootsOf(version).map(measure))))
+    const sizes = sizesOf(version, measured, tree.id !== '' && this.#parts.recordsPast())
+    const { bytes, past } = sizes
+    const totalBytes = totalBytesOf(sizes)
+    const { shortage } = attempt.memory
+    const excessBytes = version.hasSoft ? await space.excessOf(tree, changes, sizes, signal) : 0
+    if (excessBytes > 0) {
+      const now = { changes: keyOf(changing), totalBytes, droppedBytes: version.droppedBytes }
+      attempt.memory.shortage = nextShortage(shortage, now, excessBytes)
+      return true
+    }
     if (version.purged.length > 0) await this.#parts.logPurged(tree, version.purged, { signal: term }).catch(interrupt)
-    const bytes = tree.id === '' ? 0 : (leased?.bytes ?? (await holders.measure(outer ?? root, placement, { signal })))
     const broughtBytes = await space.broughtBytes(tree, changes)
     await space.refuseGrowth(tree, changes, bytes)
 
@@ -379,11 +403,13 @@ export class TreeQueue {
     const isUnlimited = space.isUnlimited(tree, changes, bytes)
     const { expiresAtMs, builtBytes } = version
     // What the new blocks do not add to the size, they have replaced: a `mv` in a large folder frees its old listing.
-    const freedBytes = Math.max(version.freedBytes, tree.id === '' ? 0 : builtBytes - (bytes - tree.bytes))
+    const replacedBytes = tree.id === '' ? 0 : builtBytes - (totalBytes - totalBytesOf(tree))
+    const givenBytes = Math.max(0, (shortage?.fullBytes ?? 0) - totalBytes)
+    const freedBytes = Math.min(Math.max(version.freedBytes + givenBytes, replacedBytes), Number.MAX_SAFE_INTEGER)
     const editIds = changing.map(({ id }) => id)
     const releases = changing.flatMap(({ change }) => change.releases ?? [])
     const syncs = changes.flatMap(({ lastSync }) => lastSync ?? [])
-    const edited = { editIds, releases, ...(syncs.length > 0 && { syncs }) }
+    const edited = { editIds, releases, ...((syncs.length > 0 || past) && { syncs }), ...(past && { past }) }
     const result = { tree: tree.id, revision, bytes, freedBytes, expiresAtMs, ...edited, isUnlimited }
     const command: TreeOperation = leased
       ? { kind: 'tree-commit', fence: leased.fence, staged, ...result }
@@ -396,7 +422,7 @@ export class TreeQueue {
       throw new Interrupted('', { cause: new NotLeaderError(undefined) })
     })
     if (!isSwitched) return false
-    space.noteSwitch(tree, changes, bytes, builtBytes + broughtBytes)
+    space.noteSwitch(tree, changes, sizes, builtBytes + broughtBytes)
     const done = { root, revision: revision + 1 }
     for (const one of changing) this.#answer(one, { ...done, isCommitted: true })
     this.#answerDependent(attempt, done)
@@ -450,6 +476,8 @@ export class TreeQueue {
     }
     if (changing.length === 0) return undefined
     const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
+    // History must not give way for a change that has been refused or cancelled since.
+    if (attempt.memory.shortage?.changes !== keyOf(changing)) attempt.memory.shortage = undefined
     const { blocks: builtBlocks, ...built } = await draft.finish(attempt.memory)
     const builtBytes = sizeOfBlocks(builtBlocks)
     const blocks = [...content, ...builtBlocks]

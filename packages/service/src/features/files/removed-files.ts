@@ -24,6 +24,14 @@ const READS_AT_ONCE = { count: 64, bytes: Infinity }
 export const RESULTS_MARK = 0.5
 export const isOfResults = (untilMs: number): boolean => untilMs % 1 === RESULTS_MARK
 
+/** The retention period of the default history (`default-history.ts`). */
+export const DEFAULT_KEEP_MS = 30 * 86_400_000
+/** A file is kept for the retention period, and for at most this fraction of that period longer. */
+export const BUCKETS = 8
+/** A bucket of the default history expires this much after the end of its span. */
+export const SOFT_MARK_MS = 1
+export const isSoft = (untilMs: number): boolean => Math.floor(untilMs) % (DEFAULT_KEEP_MS / BUCKETS) === SOFT_MARK_MS
+
 export const cleanPath = (path: string): string => `/${splitPath(path).join('/')}`
 
 /** Returns the path of the folder with the versions of a path, within the folder of removed files. */

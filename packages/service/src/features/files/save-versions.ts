@@ -6,10 +6,8 @@ import { EMPTY_FOLDER, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import { splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
 import { isWithin } from './folders.ts'
 import { historyLimits } from './history-limits.ts'
-import { isOfResults, MAX_PATH_BYTES, RESULTS_MARK, versionsOf } from './removed-files.ts'
+import { BUCKETS, isOfResults, MAX_PATH_BYTES, RESULTS_MARK, SOFT_MARK_MS, versionsOf } from './removed-files.ts'
 
-/** A file is kept for the retention period, and for at most this fraction of that period longer. */
-const BUCKETS = 8
 const MIN_BUCKET_MS = 1000
 
 export interface SaveTimes {
@@ -17,11 +15,12 @@ export interface SaveTimes {
   /** The earliest time at which a version may be deleted. */
   readonly untilMs: number
   readonly keepMs: number
+  readonly givesWay?: boolean | undefined
 }
 
-function bucketOf({ untilMs, keepMs }: SaveTimes): number {
+function bucketOf({ untilMs, keepMs, givesWay }: SaveTimes): number {
   const bucketMs = Math.max(MIN_BUCKET_MS, Math.ceil(keepMs / BUCKETS))
-  return Math.ceil(untilMs / bucketMs) * bucketMs
+  return Math.ceil(untilMs / bucketMs) * bucketMs + (givesWay ? SOFT_MARK_MS : 0)
 }
 
 const resultsOf = (path: string, times: SaveTimes): string =>

@@ -13,7 +13,7 @@ import {
 } from '@quorate/client/api'
 import type { AddEntry, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
-import { importWriteData, splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
+import { importWriteData, splitPath } from '@quorate/ipfs/edit'
 import { addFiles, BlockQueue, isTopEntry } from '@quorate/ipfs/import'
 import type {
   EditsFor,
@@ -32,7 +32,7 @@ import { holdersOf, notInKubo } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import { digestOf } from '../../state/trees/last-syncs.ts'
-import type { TreeRoots } from '../../state/trees/stored-tree.ts'
+import { rootsOf, type TreeRoots } from '../../state/trees/stored-tree.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
 import { Folders } from './folders.ts'
@@ -115,8 +115,9 @@ export class TreeFiles implements FilesApi {
 
   async state(call: AbortOptions = {}): Promise<TreeState> {
     const { link, pins, members, api } = this.#parts
-    const { tree, outerRoot, isPublic = false, ...stored } = await link.read(this.#tree, true, call)
-    const record = { ...stored, isPublic }
+    const { tree, outerRoot, softBytes = 0, ...stored } = await link.read(this.#tree, true, call)
+    const { isPublic = false, givesWay = false, removedBytes = outerRoot ? undefined : 0 } = stored
+    const record = { ...stored, bytes: stored.bytes + softBytes, removedBytes, isPublic, givesWay }
     if (record.revision === 0) return { ...record, holders: [] }
     const pin = await pins.get(record.root)
     // If the root has been replaced meanwhile, its pin is gone. The holders of the next version are then the best
@@ -126,8 +127,11 @@ export class TreeFiles implements FilesApi {
       // Further holders would reveal that somebody else has pinned the same CID.
       return { ...record, holders: record.replicationFactorMax < 0 ? all : all.slice(0, record.replicationFactorMax) }
     }
-    const sizes = await Array.fromAsync(api.sizes.list({ cids: [outerRoot ?? record.root], filter: undefined }, call))
-    return { ...record, holders: all, bytes: sizes.flat()[0]?.bytes }
+    const cids = rootsOf({ root: record.root, outer: outerRoot })
+    const sizes = (await Array.fromAsync(api.sizes.list({ cids, filter: undefined }, call))).flat()
+    const [present, bytes] = [cids[0], cids.at(-1)].map((cid) => sizes.find(({ pin }) => pin.cid === cid)?.bytes)
+    const isMeasured = present !== undefined && bytes !== undefined
+    return { ...record, holders: all, bytes, removedBytes: isMeasured ? bytes - present : removedBytes }
   }
 
   async resolve(path: string, call: AbortOptions = {}): Promise<string> {
@@ -178,11 +182,14 @@ export class TreeFiles implements FilesApi {
     return new Upload(this.#parts, { tree, placement, owned: counting, send, spareBytes, name, signal })
   }
 
-  async #formatOf(options: WriteOptions, call: AbortOptions): ReturnType<ThreadEditor['writeFormat']> {
+  /** Returns the format in which to import the data of a write, and the size of what the write replaces. */
+  async #formatOf(options: WriteOptions, call: AbortOptions) {
     const { connector, denyList } = this.#parts
     return await this.lookInto(async (root) => {
       using editor = openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid), this.#tree)
-      return await editor.writeFormat(options)
+      const format = await editor.writeFormat(options)
+      const replaced = options.truncate && !format.isNew ? await editor.linkAt(options.path) : undefined
+      return { ...format, replacedBytes: replaced?.dagBytes ?? 0 }
     }, call)
   }
 
@@ -209,8 +216,9 @@ export class TreeFiles implements FilesApi {
       // A write without an effect has stored nothing. It goes on, because writing a file again repairs its copies.
       if (changed?.isCommitted || (changed && !(await this.#mayStore(call)))) return versionOf(changed)
     }
-    using upload = await this.#upload(this.#owned, call)
-    const format = await this.#formatOf(options, call)
+    this.#parts.refuseIfReadOnly()
+    const { replacedBytes, ...format } = await this.#formatOf(options, call)
+    using upload = await this.#upload(this.#owned, { ...call, replacedBytes })
     const blocks = new BlockQueue()
     const putting = upload.put(blocks)
     putting.catch((error: unknown) => blocks.fail(error))

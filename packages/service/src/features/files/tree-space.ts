@@ -2,7 +2,7 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, type CidString, errorCodes } from '@quorate/client/api'
-import type { StoredTree } from '../../state/trees/stored-tree.ts'
+import { EMPTY_ROOT, type StoredTree, type TreeRoots, totalBytesOf } from '../../state/trees/stored-tree.ts'
 import type { Hooks } from '../feature.ts'
 import { broughtBy, type Change } from './change.ts'
 
@@ -13,12 +13,41 @@ import { broughtBy, type Change } from './change.ts'
  */
 const GROWTH_BY_REMOVALS = { least: 8e6, most: 256e6 } as const
 
+/**
+ * A removed file needs a folder of its own. So that a removal at a full quota can be undone, the default history may
+ * exceed the quota by this share of it, within these limits, until the next write to the tree.
+ */
+const SLACK_OF_REMOVALS = { share: 0.01, least: 64e3, most: 8e6 } as const
+
 export const onlyRemoves = ({ edits = [], removed = [], copies }: Change): boolean =>
   copies === undefined && [...edits, ...removed].every(({ op }) => op === 'rm')
+
+export type TreeSizes = Pick<StoredTree, 'bytes' | 'past'>
+
+/**
+ * Splits the size of a version into what counts for the quota, and the default history.
+ *
+ * @param measured - the sizes of its roots
+ */
+export function sizesOf(
+  { root, outer, hasSoft, firmBytes }: TreeRoots & { readonly hasSoft: boolean; readonly firmBytes: number },
+  measured: readonly number[],
+  recordsPast: boolean
+): TreeSizes {
+  const totalBytes = measured.at(-1)!
+  if (outer === undefined || !recordsPast) return { bytes: totalBytes }
+  const removedBytes = Math.max(0, totalBytes - (root === EMPTY_ROOT ? 0 : measured[0]!))
+  const softBytes = hasSoft ? Math.max(0, removedBytes - firmBytes) : 0
+  return { bytes: totalBytes - softBytes, past: { removedBytes, softBytes } }
+}
 
 export interface TreeSpaceComponents extends NonNullable<Hooks['strays']> {
   /** Returns 0 if the tree has no quota. */
   readonly quotaOf: (tree: string) => number
+  /** Returns what an owner uses beside its tree. */
+  readonly bytesBeside: (owner: string) => number
+  /** The same without uploads, which may still be refused or cancelled. It may read all records of the owner. */
+  readonly lastingBytesBeside: (owner: string, signal: AbortSignal) => Promise<number>
   /** Returns what an owner's claim on a CID counts for its quota. */
   readonly claimedBytes: (owner: string, cid: CidString) => Promise<number>
   /** Throws if an owner that is beyond its quota would stay so after adding this much. */
@@ -46,6 +75,21 @@ export class TreeSpace {
     return changes.every((change) => change.isRewrite || (mayRemove && onlyRemoves(change)))
   }
 
+  /** Returns by how much the default history must give way, so that the version of these changes fits the quota. */
+  async excessOf(tree: StoredTree, changes: readonly Change[], sizes: TreeSizes, signal: AbortSignal): Promise<number> {
+    const { quotaOf, bytesBeside, lastingBytesBeside } = this.#parts
+    const quota = quotaOf(tree.id)
+    if (quota === 0 || sizes.past === undefined) return 0
+    const { share, least, most } = SLACK_OF_REMOVALS
+    const isWrite = !changes.every(onlyRemoves)
+    const roomBytes = quota + (isWrite ? 0 : Math.min(most, Math.max(least, Math.floor(quota * share))))
+    const totalBytes = totalBytesOf(sizes)
+    if (totalBytes + bytesBeside(tree.id) <= roomBytes) return 0
+    const excess = totalBytes + (await lastingBytesBeside(tree.id, signal)) - roomBytes
+    const isHopeless = excess > sizes.past.removedBytes && totalBytes - sizes.past.removedBytes > tree.bytes
+    return isHopeless && !this.isUnlimited(tree, changes, sizes.bytes) ? 0 : Math.max(0, excess)
+  }
+
   /** Refuses a version before it is stored, if its new blocks alone exceed the quota. */
   refuseOversized(tree: StoredTree, changes: readonly Change[], builtBytes: number): void {
     const quota = this.#parts.quotaOf(tree.id)
@@ -68,8 +112,9 @@ export class TreeSpace {
     return [...claimed, ...changes.map(({ arrivedBytes = 0 }) => arrivedBytes)].reduce((sum, one) => sum + one, 0)
   }
 
-  /** Notes a switch to a version of `bytes`, for which `storedBytes` were brought or built. */
-  noteSwitch(before: StoredTree, changes: readonly Change[], bytes: number, storedBytes: number): void {
+  /** Notes a switch to a version of `sizes`, for which `storedBytes` were brought or built. */
+  noteSwitch(before: StoredTree, changes: readonly Change[], sizes: TreeSizes, storedBytes: number): void {
+    const { bytes } = sizes
     if (before.id === '' || changes.every(({ isRewrite }) => isRewrite)) return
     const grown = this.#grownBy(before, bytes)
     // Only growth is checked against the quota, so any other change says nothing about whether the tree fits.
@@ -78,7 +123,8 @@ export class TreeSpace {
     else this.#grown.set(before.id, grown)
     // A peer that is no holder has fetched folders of the old version, but not the outer root that leads to them.
     const fetched = before.current?.outer === undefined ? [] : [before.current.root]
-    this.noteUnused(before.id, [...fetched, ...changes.flatMap(rootsOfChange)], storedBytes - (bytes - before.bytes))
+    const addedBytes = totalBytesOf(sizes) - totalBytesOf(before)
+    this.noteUnused(before.id, [...fetched, ...changes.flatMap(rootsOfChange)], storedBytes - addedBytes)
   }
 
   noteUnused(tree: string, roots: readonly CidString[], bytes: number): void {

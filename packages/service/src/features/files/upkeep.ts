@@ -1,6 +1,7 @@
 /**
  * The background worker `trees`. On the leader, it deletes removed files whose retention period has passed, and cancels
- * versions that an earlier leader has left staged.
+ * versions that an earlier leader has left staged. It also makes an owner's default history give way after new pins or
+ * a lower quota have taken its room.
  */
 
 import { type AbortOptions, LoopWorker, nextBeat, pause, type WorkerStatus } from '@quorate/base'
@@ -11,6 +12,7 @@ import type { Change } from './change.ts'
 import type { TreeQueue } from './queue.ts'
 import { RemovedFiles } from './removed-files.ts'
 import { readFolders } from './tree-reader.ts'
+import type { TreeSpace } from './tree-space.ts'
 
 const INTERVAL_MS = 1000
 /** After a failure, the removed files of that tree are left alone for this long. */
@@ -20,6 +22,7 @@ export interface UpkeepComponents {
   readonly trees: () => StoredTrees
   readonly isLeader: () => boolean
   readonly queue: Pick<TreeQueue, 'tidy'>
+  readonly space: Pick<TreeSpace, 'excessOf'>
   readonly connector: IpfsConnector
   readonly send: (tree: string, change: Change, call: AbortOptions) => Promise<unknown>
   /** Returns the time on which the servers agree. The leader's own clock could be far ahead. */
@@ -41,26 +44,40 @@ export class Upkeep extends LoopWorker {
     while (await nextBeat(INTERVAL_MS, signal))
       for (const tree of isLeader() ? trees().values() : []) {
         if (tree.staged !== undefined) queue.tidy(tree.id)
-        if (this.#busy.has(tree.id) || !clusterClock.hasPassed(tree.expiresAtMs ?? Infinity)) continue
+        const isExpired = clusterClock.hasPassed(tree.expiresAtMs ?? Infinity)
+        if (this.#busy.has(tree.id) || !(isExpired || tree.past?.softBytes)) continue
         this.#busy.add(tree.id)
-        this.tasks.run(() => this.#expire(tree, signal).finally(() => this.#busy.delete(tree.id)))
+        this.tasks.run(() => this.#trim(tree, isExpired, signal).finally(() => this.#busy.delete(tree.id)))
       }
   }
 
-  async #expire({ id, current }: StoredTree, signal: AbortSignal): Promise<void> {
-    const { connector, commonTime, send } = this.#parts
+  async #trim(tree: StoredTree, isExpired: boolean, signal: AbortSignal): Promise<void> {
     try {
-      const nowMs = await commonTime({ signal })
-      const buckets = await new RemovedFiles(readFolders(connector, signal), current?.outer).buckets()
-      const removed = buckets.flatMap(({ untilMs }): TreeEdit[] =>
-        untilMs <= nowMs ? [{ op: 'rm', path: `/${untilMs}`, force: true }] : []
-      )
-      await send(id, { removed, isRewrite: true, isExpiry: true }, { signal })
+      const change = await (isExpired ? this.#expiry(tree, signal) : this.#givingWay(tree, signal))
+      if (change === undefined) return
+      await this.#parts.send(tree.id, change, { signal })
       this.activity.finish()
     } catch (error) {
       this.activity.fail(error)
       await pause(RETRY_MS, signal, { ref: false })
     }
+  }
+
+  async #expiry({ current }: StoredTree, signal: AbortSignal): Promise<Change> {
+    const { connector, commonTime } = this.#parts
+    const nowMs = await commonTime({ signal })
+    const buckets = await new RemovedFiles(readFolders(connector, signal), current?.outer).buckets()
+    const removed = buckets.flatMap(({ untilMs }): TreeEdit[] =>
+      untilMs <= nowMs ? [{ op: 'rm', path: `/${untilMs}`, force: true }] : []
+    )
+    return { removed, isRewrite: true, isExpiry: true }
+  }
+
+  /** One byte is enough to ask for, because the queue drops as much more as the quota needs at the commit. */
+  async #givingWay(tree: StoredTree, signal: AbortSignal): Promise<Change | undefined> {
+    return (await this.#parts.space.excessOf(tree, [], tree, signal)) > 0
+      ? { freeBytes: 1, isRewrite: true }
+      : undefined
   }
 
   override status(): WorkerStatus {

@@ -6,7 +6,7 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, type CidString, errorCodes } from '@quorate/client/api'
-import { ownClaim } from '../../state/owners/owned-content.ts'
+import { ownClaim, usageOf } from '../../state/owners/owned-content.ts'
 import type { StoredOwner } from '../../state/owners/stored-owner.ts'
 import { ownerClaimant } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -25,6 +25,26 @@ export async function uploadedBytes(
   }
   return bytes
 }
+
+/** The results of `lastingBytes`. Every change of an owner's content replaces the owner's record. */
+const lasting = new WeakMap<StoredOwner, number>()
+
+/** Returns what an owner uses beside its tree, without the content that only temporary claims keep. */
+export async function lastingBytes(state: PinsetState, name: string, signal: AbortSignal): Promise<number> {
+  const owner = state.owners.all.get(name)
+  if (!owner?.unpinned) return bytesBesideTree(state, name)
+  if (lasting.has(owner)) return lasting.get(owner)!
+  const upload = ownerClaimant(name, 'upload')
+  let bytes = 0
+  for await (const page of state.owners.contentPages(name, { signal }))
+    for (const content of page)
+      if (content.claims.some(({ claimant }) => claimant !== upload)) bytes += usageOf(content).bytes
+  lasting.set(owner, bytes)
+  return bytes
+}
+
+export const bytesBesideTree = (state: PinsetState, name: string): number =>
+  (state.owners.all.get(name)?.bytes ?? 0) - (state.trees().get(name)?.bytes ?? 0)
 
 /** @throws {ApiError} `over-quota` if the usage exceeds the quota after a change that adds this much, or frees some */
 export function refuseExcess(owner: StoredOwner | undefined, addedBytes: number): void {

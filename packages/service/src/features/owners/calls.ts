@@ -45,7 +45,9 @@ const described = limits.extend({
   bytes: count,
   recordBytes: count.exactOptional(),
   leftoverBytes: count.exactOptional(),
-  temporaryBytes: count.exactOptional()
+  temporaryBytes: count.exactOptional(),
+  removedBytes: count.exactOptional(),
+  softBytes: count.exactOptional()
 })
 const written = { owner: described, index }
 const ownedRow = z.object({

@@ -35,7 +35,7 @@ import { OwnerEvents } from './view/owner-events.ts'
 import { ownerView } from './view/owner-view.ts'
 import { pinOfOwner } from './view/view-pins.ts'
 
-export { refuseExcess, uploadedBytes } from './allowance.ts'
+export { bytesBesideTree, lastingBytes, refuseExcess, uploadedBytes } from './allowance.ts'
 // Used by the features backups and files.
 export { measureDag } from './measure.ts'
 export { OwnerLog } from './owner-log.ts'

@@ -5,6 +5,7 @@ import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quor
 import type { OwnerRemovalOptions, OwnersApi } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import type { StoredOwner } from '../../state/owners/stored-owner.ts'
+import type { StoredTrees } from '../../state/trees/stored-tree.ts'
 import type { ServerParts } from '../feature.ts'
 import type { OwnerLog } from './owner-log.ts'
 
@@ -15,13 +16,16 @@ export interface LocalOwnersComponents extends Pick<ServerParts, 'state' | 'pins
   readonly sweeper: Pick<OwnersApi, 'discard'>
 }
 
-function shown(owner: StoredOwner): Owner {
+function shown(owner: StoredOwner, trees: StoredTrees): Owner {
+  const { removedBytes = 0, softBytes = 0 } = trees.get(owner.name)?.past ?? {}
   const { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, recordBytes, leftoverBytes } = owner
   const temporaryBytes = quotaBytes === 0 ? 0 : owner.supersededBytes + owner.borrowedBytes
   const more = {
     ...(recordBytes > 0 && { recordBytes }),
     ...(leftoverBytes > 0 && { leftoverBytes }),
-    ...(temporaryBytes > 0 && { temporaryBytes })
+    ...(temporaryBytes > 0 && { temporaryBytes }),
+    ...(removedBytes > 0 && { removedBytes }),
+    ...(softBytes > 0 && { softBytes })
   }
   return { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, ...more }
 }
@@ -38,7 +42,7 @@ export class LocalOwners implements OwnersApi {
     await pins.refresh('default', call)
     const names = state.owners.names()
     for (const batch of slicesOf(names, PAGE_OWNERS))
-      yield batch.flatMap((name) => state.owners.all.get(name) ?? []).map(shown)
+      yield batch.flatMap((name) => state.owners.all.get(name) ?? []).map((owner) => shown(owner, state.trees()))
   }
 
   async get(name: string, { signal }: AbortOptions = {}): Promise<Owner> {
@@ -47,7 +51,7 @@ export class LocalOwners implements OwnersApi {
     if (!state.owners.all.has(name)) await pins.refresh('default', signal && { signal })
     const owner = state.owners.all.get(name)
     if (owner === undefined) throw new ApiError('owner-not-found', `there is no owner ${JSON.stringify(name)}`)
-    return shown(owner)
+    return shown(owner, state.trees())
   }
 
   async create(name: string, limits: OwnerLimits, call?: AbortOptions): Promise<Owner> {

@@ -113,7 +113,9 @@ export class OwnerLog {
     }
     const tree = state.trees().get(owner)
     if (!purgeTrash && isIdle()) {
-      if (tree?.current?.outer !== undefined) throw keptContentError(owner, tree.current.outer, 'files')
+      // The default history is no promise, and counts no bytes.
+      if (tree?.current?.outer !== undefined && tree.bytes > 0)
+        throw keptContentError(owner, tree.current.outer, 'files')
       for await (const page of state.owners.contentPages(owner, own)) {
         const kept = page.find(isKept)
         if (kept !== undefined) throw keptContentError(owner, kept.cid, keepsContent(kept.removed) ? 'trash' : 'upload')

@@ -11,7 +11,8 @@
  * upload again after 30 minutes.
  *
  * All that an owner has beside its quota shares one budget of two quotas: old and new versions during replacements,
- * leftovers, waste and arriving blocks. Blocks wait while the budget is used up (decision 0104).
+ * leftovers, waste, arriving blocks, and the default history that has not given way yet. Blocks wait while the budget is
+ * used up (decision 0104).
  */
 
 import { type AbortOptions, Backoff, slicesOf } from '@quorate/base'
@@ -166,10 +167,11 @@ export class Rooms {
   async #whenInBudget(account: Account, replacedBytes: number, call: AbortOptions): Promise<void> {
     const excess = (): number => {
       const { owner, takenBytes, freeBytes, discardingBytes, wasteUntilMs } = account
-      const { bytes, quotaBytes, temporaryBytes = 0, leftoverBytes = 0 } = owner
+      const { bytes, quotaBytes, temporaryBytes = 0, leftoverBytes = 0, softBytes = 0 } = owner
       if (quotaBytes === 0) return 0
       const wasteBytes = (Math.max(0, wasteUntilMs - this.#now()) / HOUR_MS) * this.#hourlyBytes(owner)
-      const held = Math.min(bytes, quotaBytes) + temporaryBytes + leftoverBytes + discardingBytes + wasteBytes
+      const kept = Math.min(bytes, quotaBytes) + softBytes
+      const held = kept + temporaryBytes + leftoverBytes + discardingBytes + wasteBytes
       const budget = 2 * Math.max(quotaBytes, replacedBytes) + 2 * this.#hourlyBytes({ quotaBytes: 0 })
       return held + takenBytes + freeBytes - quotaBytes - budget
     }

@@ -19,6 +19,7 @@ import { droppedUntilMs } from '../../state/names/dropped-versions.ts'
 import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owners/owned-content.ts'
 import type { StoredOwner } from '../../state/owners/stored-owner.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
+import type { StoredTrees } from '../../state/trees/stored-tree.ts'
 import { UNRECORDED_VERSIONS } from '../../state/trees/tree-writes.ts'
 import type { ServerParts } from '../feature.ts'
 import type { DiscardAt, Discarded, DiscardRequest } from './discard.ts'
@@ -68,8 +69,10 @@ interface Queued {
  * Returns how many bytes of an owner's leftovers do not fit into its unused quota. With a quota of 10 GB, 7 GB pinned
  * and 5 GB of leftovers, that is 2 GB.
  */
-const excessOf = ({ quotaBytes, bytes, leftoverBytes }: StoredOwner): number =>
-  quotaBytes === 0 ? 0 : Math.min(leftoverBytes, bytes + leftoverBytes - quotaBytes)
+function excessOf({ name, quotaBytes, bytes, leftoverBytes }: StoredOwner, trees: StoredTrees): number {
+  const softBytes = trees.get(name)?.past?.softBytes ?? 0
+  return quotaBytes === 0 ? 0 : Math.min(leftoverBytes, bytes + softBytes + leftoverBytes - quotaBytes)
+}
 
 const rootOf = ({ cid, mode }: PinRoot): PinRoot => ({ cid, mode })
 
@@ -125,7 +128,7 @@ export class Sweeper extends LoopWorker {
     const isRecheck =
       owners.some(({ leftovers }) => leftovers > 0) &&
       (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
-    const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
+    const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner, state.trees()) > 0)
     const hasOldRoots = owners.length > 0 && this.#oldRoots.length >= UNRECORDED_VERSIONS
     if (!isDue && !hasOldRoots && this.#queue.length + strays.due(1).length === 0) {
       // Clear an earlier failure, because no work is left. The failure may, for example, have been a loss of leadership
@@ -226,7 +229,7 @@ export class Sweeper extends LoopWorker {
     let own: Found[] = []
     const decide = (): void => {
       const owner = own[0] && state.owners.all.get(own[0].owner)
-      let excess = owner === undefined ? 0 : excessOf(owner)
+      let excess = owner === undefined ? 0 : excessOf(owner, state.trees())
       // Old versions of a tree are limited in number, and are of no use once the tree is gone.
       let versions = own.filter(({ isOfTree }) => isOfTree).length
       const allowed = owner === undefined || !state.trees().has(owner.name) ? 0 : isRecheck ? SPARED_VERSIONS : Infinity

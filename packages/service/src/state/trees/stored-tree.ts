@@ -72,7 +72,7 @@ const storedTree = codec.struct({
   id: treeId,
   /** The number of switches so far. */
   revision: codec.varint,
-  /** The size of the distinct blocks of the current version, including its removed files. */
+  /** The size of the distinct blocks of the current version, including its removed files, but without `softBytes`. */
   bytes: codec.varint,
   /** The earliest time at which removed files expire. */
   expiresAtMs: codec.optionalVarint,
@@ -83,12 +83,27 @@ const storedTree = codec.struct({
   edits: codec.copiedBytes
 })
 
+/** The size of the removed files of an owner's tree. */
+export const pastSizes = codec.struct({
+  /** The size of the blocks that only removed files need. */
+  removedBytes: codec.varint,
+  /** The part of that size which belongs to the default history. It gives way, so it is no usage of the quota. */
+  softBytes: codec.varint
+})
+export type PastSizes = codec.Value<typeof pastSizes>
+
 export interface StoredTree extends codec.Value<typeof storedTree> {
-  /** How long removed files are kept. @default `cluster.keep_removed` */
+  /** How long removed files are kept. @default `cluster.keep_removed`, or else the default history */
   readonly keepMs?: number | undefined
   /** Whether strangers may get the tree and its past. */
   readonly isPublic?: true | undefined
+  /** Undefined for the operators' tree, and if the last change was made below `DEFAULT_HISTORY_LEVEL`. */
+  readonly past?: PastSizes | undefined
 }
+
+/** Returns the size of a version with all of its removed files. */
+export const totalBytesOf = ({ bytes, past }: Pick<StoredTree, 'bytes' | 'past'>): number =>
+  bytes + (past?.softBytes ?? 0)
 
 export type StoredTrees = ReadonlyMap<string, StoredTree>
 
@@ -97,6 +112,8 @@ const RECORD_VERSION = 1
 const WITH_RETENTION = 2
 /** The version of the record of a public tree, which ends with an optional `keepMs`. */
 const PUBLIC = 3
+/** The version of a record that ends with an optional `keepMs`, `isPublic` and `past`. */
+const WITH_PAST = 4
 /** An entry of `edits` is the beginning of the hash of the edit's ID, followed by the revision that it produced. */
 const HASH_BYTES = 10
 const REVISION_BYTES = 6
@@ -141,8 +158,15 @@ export function wasApplied(tree: StoredTree, editId: string, sinceRevision: numb
 }
 
 const publicRetention = codec.optional(codec.varint, strictFlag)
+const withPast = codec.struct({ keepMs: publicRetention, isPublic: strictFlag, past: pastSizes })
 
 export function encodeTree(tree: StoredTree): Uint8Array {
+  if (tree.past !== undefined) {
+    const writer = new ByteWriter().u8(WITH_PAST)
+    storedTree.write(writer, tree)
+    withPast.write(writer, { keepMs: tree.keepMs, isPublic: tree.isPublic === true, past: tree.past })
+    return writer.finish()
+  }
   if (tree.isPublic === true) {
     const writer = new ByteWriter().u8(PUBLIC)
     storedTree.write(writer, tree)
@@ -157,13 +181,18 @@ export function encodeTree(tree: StoredTree): Uint8Array {
 /** @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeTree(record: Uint8Array): StoredTree {
   const reader = new ByteReader(record)
-  const version = codec.readVersion(reader, 'a tree', PUBLIC)
+  const version = codec.readVersion(reader, 'a tree', WITH_PAST)
   const { edits, ...head } = storedTree.read(reader)
-  const isPublic = version === PUBLIC
-  const keepMs = isPublic ? publicRetention.read(reader) : version === WITH_RETENTION ? reader.varint() : undefined
+  const { keepMs, isPublic, past } = readSettings(reader, version)
   reader.end()
   if (edits.length % EDIT_BYTES !== 0) throw new MalformedError(`the edits of a tree have ${edits.length} bytes`)
-  return { ...head, edits, keepMs, ...(isPublic && { isPublic }) }
+  return { ...head, edits, keepMs, ...(isPublic && { isPublic }), ...(past && { past }) }
+}
+
+function readSettings(reader: ByteReader, version: number): Partial<codec.Value<typeof withPast>> {
+  if (version === WITH_PAST) return withPast.read(reader)
+  if (version === PUBLIC) return { keepMs: publicRetention.read(reader), isPublic: true }
+  return version === WITH_RETENTION ? { keepMs: reader.varint() } : {}
 }
 
 /**

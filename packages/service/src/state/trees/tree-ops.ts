@@ -10,7 +10,7 @@
 import * as codec from '../codec.ts'
 import { binaryCid } from '../pins/pin-codec.ts'
 import { lastSync } from './last-syncs.ts'
-import { faultOfRoots, purgedFiles, rootFields, stagedVersion, strictFlag, treeId } from './stored-tree.ts'
+import { faultOfRoots, pastSizes, purgedFiles, rootFields, stagedVersion, strictFlag, treeId } from './stored-tree.ts'
 
 /** Limits of one `tree-switch`: the number of edits, and the number of upload claims that it ends. */
 export const switchLimits = { edits: 256, releases: 4096 } as const
@@ -25,7 +25,7 @@ const head = { tree: treeId, revision: codec.varint }
 
 /** What a command that makes a version current says about it. */
 const result = {
-  /** The size of the distinct blocks of `outer`, or of `root` if there is no outer root. */
+  /** The size of the distinct blocks of `outer`, or of `root` if there is no outer root, without `past.softBytes`. */
   bytes: codec.varint,
   /**
    * The size of the file content that the edits have permanently deleted or overwritten, as far as the leader knows it.
@@ -39,19 +39,28 @@ const result = {
   editIds: limitedList('edits', codec.string),
   /** The CIDs whose temporary upload claims end. For the tree of an owner, these are that owner's claims. */
   releases: limitedList('releases', binaryCid),
-  /** The syncs among the edits. The field needs `SAFE_DEFAULTS_LEVEL`. */
-  syncs: codec.trailing(
-    codec.checked(limitedList('edits', lastSync), ({ length }) => length === 0 && 'it has no syncs')
-  )
+  /** The syncs among the edits. The field needs `SAFE_DEFAULTS_LEVEL`, and is empty only if `past` follows. */
+  syncs: codec.trailing(limitedList('edits', lastSync)),
+  /** The field needs `syncs` and `DEFAULT_HISTORY_LEVEL`. */
+  past: codec.trailing(pastSizes)
 }
+
+const faultOfResult = ({ syncs, past }: { readonly syncs?: readonly unknown[] | undefined; readonly past?: unknown }) =>
+  syncs?.length === 0 && past === undefined && 'it has no syncs'
 
 export const treeCommands = {
   /** Claims the roots of a new version in place of any that were staged before. Without `staged`, it cancels. */
   'tree-stage': codec.struct({ ...head, staged: codec.optional(stagedVersion, strictFlag) }),
   /** Makes the staged version current, provided that it has these roots. A refusal leaves it staged. */
-  'tree-switch': codec.extended(codec.checked(codec.struct({ ...head, ...rootFields }), faultOfRoots), result),
+  'tree-switch': codec.checked(
+    codec.extended(codec.checked(codec.struct({ ...head, ...rootFields }), faultOfRoots), result),
+    faultOfResult
+  ),
   /** Makes a version current. It is refused if a version is staged, or if the fence has reached `fence`. */
-  'tree-commit': codec.struct({ ...head, fence: codec.varint, staged: stagedVersion, ...result }),
+  'tree-commit': codec.checked(
+    codec.struct({ ...head, fence: codec.varint, staged: stagedVersion, ...result }),
+    faultOfResult
+  ),
   /** Deletes a tree with its removed files. Used when its owner is removed. */
   'tree-remove': codec.struct(head),
   /** Replaces the list of the files that were purged from a tree. It precedes the switch that purges them. */

@@ -38,6 +38,7 @@ import {
   type StoredTree,
   type StoredTrees,
   type TreeVersion,
+  totalBytesOf,
   treeIn,
   treeKey,
   withEdits
@@ -201,18 +202,29 @@ export class TreeWrites {
     const { id, current: old } = before
     const { allocations, from, ...current } = staged
     const bytes = isEmptyVersion(current) ? 0 : command.bytes
+    const { past } = command
     const releases = [...new Set(command.releases)]
     if (id !== '') {
       const refused = this.#owners.resizeTree(index, id, bytes - before.bytes, releases, command.isUnlimited)
       if (refused !== undefined) return refused
-      const freedBytes = Math.min(before.bytes, Math.max(command.freedBytes ?? 0, before.bytes - bytes))
+      const oldBytes = totalBytesOf(before)
+      const freedBytes = Math.min(oldBytes, Math.max(command.freedBytes ?? 0, oldBytes - totalBytesOf({ bytes, past })))
       if (old !== undefined && freedBytes > unrecordedBytes(this.#owners.get(id)!))
         this.#owners.leave(index, id, old.outer ?? old.root, freedBytes, true)
     } else for (const cid of releases) this.#release(index, UPLOAD, cid)
     const revision = before.revision + 1
     const edits = withEdits(before.edits, command.editIds, revision)
     const settings = { keepMs: before.keepMs, ...(before.isPublic && { isPublic: before.isPublic }) }
-    const tree = { id, revision, current, bytes, expiresAtMs: command.expiresAtMs, edits, ...settings }
+    const tree = {
+      id,
+      revision,
+      current,
+      bytes,
+      expiresAtMs: command.expiresAtMs,
+      edits,
+      ...settings,
+      ...(past && { past })
+    }
     const moved = this.#movedTo(old, staged)
     if (before.staged === undefined) this.#claimStaged(index, before, staged)
     for (const cid of rootsOf(current))
@@ -222,7 +234,7 @@ export class TreeWrites {
       if (!rootsOf(current).includes(cid)) this.#release(index, treeClaimant(id), cid, successor)
     }
     this.#put(index, tree)
-    if (command.syncs !== undefined) {
+    if (command.syncs?.length) {
       const record = withSyncs(id, this.#batch.get(syncsKey(id)), command.syncs)
       this.#batch.set(syncsKey(id), record)
       this.#batch.chain(index, OUTCOME.tree, record)
@@ -244,12 +256,12 @@ export class TreeWrites {
 
   /** Deletes the record of a tree, and ends its claims. */
   remove(index: number, id: string): void {
-    const { current, bytes } = this.get(id)
+    const { current, bytes, past } = this.get(id)
     for (const cid of new Set(this.claimed(id))) this.#release(index, treeClaimant(id), cid)
     if (current !== undefined && this.#owners.get(id) !== undefined) {
       this.#owners.resizeTree(index, id, -bytes, [], true)
       // Even an empty tree leaves a leftover, which makes the leader delete the earlier versions too.
-      this.#owners.leave(index, id, current.outer ?? current.root, Math.max(1, bytes), false)
+      this.#owners.leave(index, id, current.outer ?? current.root, Math.max(1, totalBytesOf({ bytes, past })), false)
     }
     this.#batch.set(purgedKey(id), undefined)
     this.#batch.set(syncsKey(id), undefined)

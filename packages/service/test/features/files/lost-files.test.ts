@@ -45,6 +45,7 @@ class Holder {
     rpc: { call: async (_peer: string, _method: unknown) => ({ status: 'pinning', blocks: [] }) }
   } as unknown as Parameters<typeof findLost>[0]
   readonly queue = new TreeQueue({
+    recordsPast: () => false,
     recordsJobs: () => true,
     trees: () => this.trees,
     isLeader: () => true,
@@ -52,6 +53,8 @@ class Holder {
       add() {},
       async whenSwept() {},
       quotaOf: () => 0,
+      bytesBeside: () => 0,
+      lastingBytesBeside: async () => 0,
       claimedBytes: async () => 0,
       refuseExcess() {}
     }),

@@ -113,11 +113,14 @@ class Cluster {
     this.queue = new TreeQueue({
       trees: () => this.trees,
       isLeader: () => true,
+      recordsPast: () => false,
       recordsJobs: () => this.recordsJobs,
       space: new TreeSpace({
         add() {},
         async whenSwept() {},
         quotaOf: () => 0,
+        bytesBeside: () => 0,
+        lastingBytesBeside: async () => 0,
         claimedBytes: async () => 0,
         refuseExcess() {}
       }),
@@ -148,7 +151,7 @@ class Cluster {
       lease: async ({ blocks }, { holders }) => {
         if (!this.hasLeases) return undefined
         for (const { cid, bytes } of blocks) this.blocks.set(cid, bytes)
-        return { fence: this.fence + 1, peers: holders, bytes: 1 }
+        return { fence: this.fence + 1, peers: holders, sizes: [1] }
       },
       store: async (blocks) => {
         await this.#step('store')
@@ -490,6 +493,7 @@ describe('removed files', () => {
       trees: () => cluster.trees,
       isLeader: () => true,
       queue: cluster.queue,
+      space: { excessOf: async () => 0 },
       connector: cluster.connector,
       commonTime: async () => times.shift()!,
       async send(_tree, change) {

@@ -25,6 +25,7 @@ function start(t: TestContext, trees: Record<string, object>) {
     trees: () => new Map(Object.entries(trees).map(([id, tree]) => [id, { id, current, ...tree } as never])),
     isLeader: () => world.isLeader,
     queue: { tidy: (tree) => void world.tidied.push(tree) },
+    space: { excessOf: async () => 0 },
     connector: folders.connector,
     commonTime: async () => 5,
     send(tree, change) {

@@ -81,7 +81,7 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
     contents,
     isLeader: true,
     trash: [] as Pin[],
-    trees: new Set(['ann']),
+    trees: new Map([['ann', {}]]),
     members: [{ id: 'a', status: 'alive' }] as { id: string; status: string; storing?: object }[],
     answer: async (_peer: string, _signal: AbortSignal): Promise<Discarded> => ({ remaining: [], canDelete: true }),
     onChange: (_change: object): void => {}

@@ -79,9 +79,7 @@ export async function put(request: DavRequest): Promise<void> {
   if (before.some((guard) => isWithin(path, guard.path)))
     throw new BadRequestError(`the header If of a PUT cannot depend on the ETag of a folder above ${path}`)
   const after: TreeEdit[] = [...before, { op: 'touch', path, mtime }]
-  const version = await files
-    .write(content(), options, { signal, after, replacedBytes: found?.size ?? 0 })
-    .catch(asConflict)
+  const version = await files.write(content(), options, { signal, after }).catch(asConflict)
   // The version may include a later write of somebody else, whose ETag this client must not get.
   const stored = await request.find(path, version).catch(() => undefined)
   const isOwn =
