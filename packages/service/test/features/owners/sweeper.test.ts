@@ -25,6 +25,7 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
     state: {
       owners: { all: new Map([['ann', owner]]), having: () => [] },
       series: () => new Map(),
+      trees: () => new Map(),
       trashPages: () => [],
       appliedIndex: () => 7
     },
