@@ -127,10 +127,10 @@ it('keeps what was removed under a period of an admin, and a removal at a full q
 
     await files.purge('/')
     await write('/rest', MB - (await files.status()).bytes! - 200)
-    await files.rm('/new')
+    for (const path of ['/rest', '/new']) await files.rm(path)
     await delay(3000)
     assert.ok((await files.status()).bytes! > MB)
-    await files.restore('/new')
+    for (const path of ['/new', '/rest']) await files.restore(path)
 
     await admin.files.keep(0, { owner: 'ann' })
     await files.rm('/new')

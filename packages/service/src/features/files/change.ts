@@ -49,8 +49,12 @@ export interface Change extends LockRights {
   readonly isRewrite?: boolean | undefined
   /** Set if `removed` deletes the buckets whose time has passed. */
   readonly isExpiry?: boolean | undefined
-  /** Makes the default history give way by about this much (`dropOldest`), after the edits. */
+  /**
+   * Makes the default history give way by about this size and number of versions (`dropOldest`), after the edits. With
+   * a size of 0, the change commits although it alters nothing, so that the history gives way as the quota requires.
+   */
   readonly freeBytes?: number | undefined
+  readonly freeCount?: number | undefined
   /** A sync sets this to its destination path, so that the tree records the result. */
   readonly synced?: string | undefined
   /** Names the job of a sync. The change then commits even if it alters no file. */
@@ -130,6 +134,7 @@ const change = z.object({
   isRewrite: flag,
   isExpiry: flag,
   freeBytes: count.optional(),
+  freeCount: count.optional(),
   lockTokens: z.array(z.string()).optional(),
   breaksLocks: flag,
   synced: z.string().optional(),

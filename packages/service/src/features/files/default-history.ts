@@ -4,7 +4,7 @@
  */
 
 import { unescapeName } from '@quorate/base/byte-names'
-import type { TreeEdit } from '@quorate/ipfs'
+import { type TreeEdit, TreeEditError } from '@quorate/ipfs'
 import type { ThreadEditor } from '@quorate/ipfs/edit'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import { historyLimits } from './history-limits.ts'
@@ -32,41 +32,60 @@ interface Version {
   readonly atMs: number
 }
 
+/** An amount of history: the sum of the sizes in the links of some versions, and their number. */
+export interface Amount {
+  readonly bytes: number
+  readonly count: number
+}
+
 /**
- * Drops the oldest versions of the default history until their sizes add up to `bytes`. Less is freed if they share
- * blocks with what stays, so the caller must measure the result.
+ * Drops the oldest versions of the default history, until they reach both figures of `wanted`. They free less than
+ * their sizes if they share blocks with what stays, so the caller must measure the result.
  *
- * @returns the sum of their sizes
+ * @returns the number of dropped versions
  */
-export async function dropOldest(removed: ThreadEditor, files: ThreadEditor, bytes: number): Promise<number> {
+export async function dropOldest(removed: ThreadEditor, files: ThreadEditor, wanted: Amount): Promise<number> {
   const expiries = new Set((await timesIn(removed, '/')).filter(isSoft).map(Math.floor))
-  let dropped = 0
-  async function dropWhole(untilMs: number): Promise<void> {
-    for (const path of [`/${untilMs}`, `/${untilMs + RESULTS_MARK}`])
-      if (await removed.linkAt(path)) dropped += sizeOf(await removed.apply([{ op: 'rm', path, force: true }]))
-  }
-  for (const untilMs of expiries) {
-    try {
-      const { versions, isComplete } = await versionsIn(removed, files, untilMs)
-      const edits: TreeEdit[] = []
-      let sum = dropped
-      for (const { place } of versions) {
-        if (sum >= bytes && edits.length >= Math.floor(versions.length * LEAST_SHARE)) break
-        sum += (await removed.linkAt(place))!.dagBytes
-        edits.push({ op: 'rm', path: place, force: true })
-      }
-      await removed.apply(edits)
-      await pruneAfter(removed, edits)
-      dropped = sum
-      if (dropped < bytes && !isComplete) await dropWhole(untilMs)
-    } catch {
-      // A bucket that is damaged, or too large for one change, must give way too.
-      await dropWhole(untilMs)
+  let dropped: Amount = { bytes: 0, count: 0 }
+  const isEnough = ({ bytes, count }: Amount): boolean => bytes >= wanted.bytes && count >= wanted.count
+
+  /** @returns false if the buckets have further versions, which were not listed */
+  async function dropSome(untilMs: number): Promise<boolean> {
+    const { versions, isComplete } = await versionsIn(removed, files, untilMs)
+    const edits: TreeEdit[] = []
+    let sum = dropped
+    for (const { place } of versions) {
+      if (isEnough(sum) && edits.length >= Math.floor(versions.length * LEAST_SHARE)) break
+      sum = { bytes: sum.bytes + (await removed.linkAt(place))!.dagBytes, count: sum.count + 1 }
+      edits.push({ op: 'rm', path: place, force: true })
     }
-    if (dropped >= bytes) return dropped
+    await removed.apply(edits)
+    await pruneAfter(removed, edits)
+    dropped = sum
+    return isComplete
+  }
+
+  async function dropWhole(untilMs: number): Promise<void> {
+    for (const path of [`/${untilMs}`, `/${untilMs + RESULTS_MARK}`]) {
+      const gone = (await removed.linkAt(path)) ? await removed.apply([{ op: 'rm', path, force: true }]) : []
+      dropped = { bytes: dropped.bytes + sizeOf(gone), count: dropped.count + gone.length }
+    }
+  }
+
+  for (const untilMs of expiries) {
+    let isComplete = false
+    try {
+      do isComplete = await dropSome(untilMs)
+      while (!isComplete && !isEnough(dropped) && !removed.isFull)
+    } catch (error) {
+      // A bucket that is malformed, or too large for one change, must give way too.
+      if (!(error instanceof TreeEditError)) throw error
+    }
+    if (!isComplete && !isEnough(dropped)) await dropWhole(untilMs)
+    if (isEnough(dropped)) return dropped.count
   }
   for (const untilMs of expiries) await dropWhole(untilMs)
-  return dropped
+  return dropped.count
 }
 
 const sizeOf = (entries: readonly { readonly dagBytes: number }[]): number =>
@@ -83,7 +102,7 @@ async function versionsIn(
   for (const untilMs of [expiryMs + RESULTS_MARK, expiryMs]) {
     if ((await removed.linkAt(`/${untilMs}`)) === undefined) continue
     for (const name of await removed.namesAt(`/${untilMs}`)) {
-      isComplete &&= versions.length < historyLimits.sortedVersions && !removed.isFull
+      isComplete &&= versions.length < historyLimits.sortedVersions
       if (!isComplete) break
       const isResult = isOfResults(untilMs)
       const live = isResult ? await files.linkAt(unescapeName(name)).catch(() => undefined) : undefined
@@ -108,26 +127,41 @@ export async function surveyPast(
   return { hasSoft: true, firmBytes: sizeOf(links.filter((link) => link !== undefined)) }
 }
 
-/** How much of the default history the next draft of a batch must drop, because earlier drafts have not fitted. */
-export interface Shortage {
+/**
+ * The search for the least history that a version must drop to fit its quota. The first guess trusts the sizes in the
+ * links. If the versions have freed less, as those of a sync do, the number of versions is doubled and then bisected.
+ */
+export interface Shortage extends Amount {
   /** Identifies the changes that need the room. */
   readonly changes: string
-  readonly bytes: number
-  readonly rounds: number
   /** The size of the version with all of its history. */
   readonly fullBytes: number
+  /** The greatest number of versions that was too small, and the least that was enough. */
+  readonly tooFew: number
+  readonly enough: number
 }
 
-/** After this many rounds the steps double, because the versions of a sync free only a small part of their size. */
-const EXACT_ROUNDS = 4
+interface Trial {
+  readonly changes: string
+  readonly totalBytes: number
+  readonly droppedCount: number
+  readonly excessBytes: number
+}
 
-/** Returns the shortage after a draft has dropped `droppedBytes`, and is still too large by `excessBytes`. */
-export function nextShortage(
-  last: Shortage | undefined,
-  now: { readonly changes: string; readonly totalBytes: number; readonly droppedBytes: number },
-  excessBytes: number
-): Shortage {
-  const { rounds = 0, fullBytes = now.totalBytes } = last ?? {}
-  const bytes = now.droppedBytes + excessBytes * 2 ** Math.max(0, rounds - EXACT_ROUNDS)
-  return { changes: now.changes, bytes, rounds: rounds + 1, fullBytes }
+/** The search ends when at most this share of the dropped versions could have stayed. */
+const PRECISION = 1 / 16
+
+/** Returns what the next draft must drop, or undefined if the draft that has dropped `last` is to be committed. */
+export function nextShortage(last: Shortage | undefined, trial: Trial): Shortage | undefined {
+  const { changes, totalBytes: fullBytes, droppedCount, excessBytes: bytes } = trial
+  const fits = bytes === 0
+  if (last === undefined) return fits ? undefined : { changes, fullBytes, bytes, count: 0, tooFew: 0, enough: Infinity }
+  if (fits && last.count === 0) return undefined
+  const tooFew = fits ? last.tooFew : Math.max(droppedCount, last.count)
+  // What was enough may have become too few, because the owner has pinned something meanwhile.
+  const enough = fits ? last.count : last.enough > tooFew ? last.enough : Infinity
+  const isClose = enough < Infinity && enough - tooFew <= Math.max(1, enough * PRECISION)
+  if (isClose && fits) return undefined
+  const count = isClose ? enough : enough < Infinity ? Math.ceil((tooFew + enough) / 2) : Math.max(1, 2 * tooFew)
+  return { ...last, bytes: 0, count, tooFew, enough }
 }

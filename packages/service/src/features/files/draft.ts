@@ -53,7 +53,7 @@ export async function openDraft(
   let storedRemoved: Promise<CidString> | undefined
   const hasPast = current?.outer !== undefined
   let freedBytes = 0
-  let droppedBytes = 0
+  let droppedCount = 0
   const purged: PurgedEntry[] = []
   const rootOf = async (editor: ThreadEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
@@ -187,11 +187,15 @@ export async function openDraft(
         const checkLocks = await watchLocked(files, locks)
         const gone = await edit(change, batch)
         await checkLocks()
-        if (change.freeBytes) droppedBytes = await dropOldest(removed, files, change.freeBytes)
+        const { freeBytes: bytes = 0, freeCount: count = 0 } = change
+        if (bytes + count > 0) droppedCount = await dropOldest(removed, files, { bytes, count })
         const isUntouched = before.removed === EMPTY_FOLDER && keepMs === 0 && !change.removed?.length
         roots = { files: await rootOf(files), removed: isUntouched ? EMPTY_FOLDER : await rootOf(removed) }
-        const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
-        freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
+        const goneBytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
+        freedBytes = Math.min(
+          freedBytes + Math.min(goneBytes, change.maxFreedBytes ?? Infinity),
+          Number.MAX_SAFE_INTEGER
+        )
         for (const entry of change.purged ?? []) purged.push(entry)
       } catch (error) {
         // Each editor undoes its own list of edits, but the other editor may have applied a list already.
@@ -205,9 +209,10 @@ export async function openDraft(
       // An edit fails if its path has other content in this attempt. The next search then finds the right path.
       for (const lost of batch.lost)
         await draft.apply({ removed: [lost], isRewrite: true }, batch).catch(() => undefined)
-      droppedBytes = 0
-      if (batch.shortage) await draft.apply({ freeBytes: batch.shortage.bytes, isRewrite: true }, batch)
-      const counts = { freedBytes, droppedBytes, purged }
+      droppedCount = 0
+      const { shortage } = batch
+      if (shortage) await draft.apply({ freeBytes: shortage.bytes, freeCount: shortage.count, isRewrite: true }, batch)
+      const counts = { freedBytes, droppedCount, purged }
       if (roots?.removed === EMPTY_FOLDER) {
         const { root, blocks } = await files.finish()
         return { root: root.cid, blocks, expiresAtMs: undefined, hasSoft: false, firmBytes: 0, ...counts }

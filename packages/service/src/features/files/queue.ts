@@ -54,8 +54,8 @@ export interface Built extends TreeRoots {
   readonly blocks: readonly IpfsBlock[]
   readonly expiresAtMs: number | undefined
   readonly freedBytes: number
-  /** What `dropOldest` has returned for the batch's shortage. */
-  readonly droppedBytes: number
+  /** The number of versions that were dropped for the batch's shortage. */
+  readonly droppedCount: number
   /** See `surveyPast`. */
   readonly hasSoft: boolean
   readonly firmBytes: number
@@ -388,11 +388,9 @@ export class TreeQueue {
     const totalBytes = totalBytesOf(sizes)
     const { shortage } = attempt.memory
     const excessBytes = version.hasSoft ? await space.excessOf(tree, changes, sizes, signal) : 0
-    if (excessBytes > 0) {
-      const now = { changes: keyOf(changing), totalBytes, droppedBytes: version.droppedBytes }
-      attempt.memory.shortage = nextShortage(shortage, now, excessBytes)
-      return true
-    }
+    const trial = { changes: keyOf(changing), totalBytes, droppedCount: version.droppedCount, excessBytes }
+    attempt.memory.shortage = nextShortage(shortage, trial)
+    if (attempt.memory.shortage !== undefined) return true
     if (version.purged.length > 0) await this.#parts.logPurged(tree, version.purged, { signal: term }).catch(interrupt)
     const broughtBytes = await space.broughtBytes(tree, changes)
     await space.refuseGrowth(tree, changes, bytes)
@@ -422,7 +420,7 @@ export class TreeQueue {
       throw new Interrupted('', { cause: new NotLeaderError(undefined) })
     })
     if (!isSwitched) return false
-    space.noteSwitch(tree, changes, sizes, builtBytes + broughtBytes)
+    space.noteSwitch(tree, changes, sizes, builtBytes + broughtBytes - givenBytes)
     const done = { root, revision: revision + 1 }
     for (const one of changing) this.#answer(one, { ...done, isCommitted: true })
     this.#answerDependent(attempt, done)
@@ -517,7 +515,8 @@ export class TreeQueue {
     one.change = change
     refuseDenied(change)
     const copies = change.copies && holders.copiesOf(tree, change.copies)
-    const isEdited = (await draft.apply(change, attempt.memory)) || change.lastSync !== undefined
+    const isEdited =
+      (await draft.apply(change, attempt.memory)) || change.lastSync !== undefined || change.freeBytes === 0
     if (isEdited) allContent.push(...content)
     const before = attempt.copies ?? tree.current
     if (copies === undefined || (before !== undefined && hasSameFactors(copies, before))) return isEdited

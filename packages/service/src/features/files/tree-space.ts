@@ -81,7 +81,8 @@ export class TreeSpace {
     const quota = quotaOf(tree.id)
     if (quota === 0 || sizes.past === undefined) return 0
     const { share, least, most } = SLACK_OF_REMOVALS
-    const isWrite = !changes.every(onlyRemoves)
+    // A restore must not push out the files that are to be restored next.
+    const isWrite = !changes.every((change) => onlyRemoves(change) || change.removed?.length)
     const roomBytes = quota + (isWrite ? 0 : Math.min(most, Math.max(least, Math.floor(quota * share))))
     const totalBytes = totalBytesOf(sizes)
     if (totalBytes + bytesBeside(tree.id) <= roomBytes) return 0

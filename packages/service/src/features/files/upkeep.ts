@@ -73,10 +73,10 @@ export class Upkeep extends LoopWorker {
     return { removed, isRewrite: true, isExpiry: true }
   }
 
-  /** One byte is enough to ask for, because the queue drops as much more as the quota needs at the commit. */
+  /** The queue decides at the commit how much must go. */
   async #givingWay(tree: StoredTree, signal: AbortSignal): Promise<Change | undefined> {
     return (await this.#parts.space.excessOf(tree, [], tree, signal)) > 0
-      ? { freeBytes: 1, isRewrite: true }
+      ? { freeBytes: 0, isRewrite: true }
       : undefined
   }
 
