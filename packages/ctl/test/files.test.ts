@@ -94,3 +94,21 @@ it('prints the matches of a search, and fails if the search is incomplete', asyn
     assert.match(err, message)
   }
 })
+
+it('shows present and removed bytes apart, and promises no time for the default history', async () => {
+  const tree = { root: cid, revision: 7, bytes: 5000, keep_ms: 30 * 86_400_000 }
+  const row = { path: '/a', cid, until: '2026-01-31T14:00:00Z' }
+  const owner = { name: 'ann', created: '2026-01-31T14:00:00Z', bytes: 5000, removed_bytes: 3000, soft_bytes: 2000 }
+  const cases = [
+    ['files status', 'files', { ...tree, removed_bytes: 2000 }, /\(3.0 kB present, 2.0 kB removed\).*30d\n/s],
+    ['files status', 'files', { ...tree, gives_way: true }, /kB, with the removed.*30d by default, or less/s],
+    ['files removed', 'files/removed', row, /14:00:00Z\n/],
+    ['files removed', 'files/removed', { ...row, gives_way: true }, /14:00:00Z at most\n/],
+    ['owner ls', 'owner', owner, /present: 4.0 kB \| removed files: 1.0 kB \| removed files that give way: 2.0 kB\n/]
+  ] as const
+  for (const [line, route, body, shown] of cases) {
+    await using peer = await FakePeer.start({ [`GET /${route}`]: json(JSON.stringify(body)) })
+    const { out, err } = await run(peer, line.split(' '))
+    assert.match(out + err, shown)
+  }
+})

@@ -1,6 +1,5 @@
 /** The page on which an admin manages the owners and their limits. */
 
-import { formatBytes } from '@quorate/base/format-bytes'
 import type { Owner, OwnerLimits } from '@quorate/client'
 import type { ComponentType } from 'preact'
 import { useState } from 'preact/hooks'
@@ -10,14 +9,14 @@ import { type Column, Directory } from './directory.tsx'
 import { formatCount } from './format.ts'
 import { Field } from './parts.tsx'
 import { CreateToken } from './tokens.tsx'
-import { Share } from './usage.tsx'
+import { Share, Storage } from './usage.tsx'
 import { useRead } from './use-read.ts'
 
 const columns: readonly Column<Owner>[] = [
   { title: 'Name', cell: ({ name }) => name, compare: (a, b) => (a.name < b.name ? -1 : 1) },
   {
     title: 'Storage',
-    cell: ({ bytes, quotaBytes }) => <Share used={bytes} limit={quotaBytes} format={formatBytes} />,
+    cell: (owner) => <Storage {...owner} />,
     compare: (a, b) => b.bytes - a.bytes
   },
   {

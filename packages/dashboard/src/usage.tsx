@@ -32,6 +32,21 @@ export function Share({ used, limit, format }: ShareProps) {
   )
 }
 
+/** Shows an owner's storage, and the size of the deleted files within it and beside it. */
+export function Storage({ bytes, quotaBytes, removedBytes = 0, softBytes = 0 }: Owner) {
+  return (
+    <>
+      <Share used={bytes} limit={quotaBytes} format={formatBytes} />
+      {removedBytes > softBytes && (
+        <small class="share">including {formatBytes(removedBytes - softBytes)} of deleted files</small>
+      )}
+      {softBytes > 0 && (
+        <small class="share">plus {formatBytes(softBytes)} of deleted files, kept while there is room</small>
+      )}
+    </>
+  )
+}
+
 /** Shows the signed-in owner's storage and pin usage. Renders nothing if the user is not an owner. */
 export function Usage() {
   const [owner, setOwner] = useState<Owner | undefined>(undefined)
@@ -41,7 +56,7 @@ export function Usage() {
   return (
     <section class="usage" aria-label="Usage">
       <p>
-        <small>Storage</small> <Share used={owner.bytes} limit={owner.quotaBytes} format={formatBytes} />
+        <small>Storage</small> <Storage {...owner} />
       </p>
       <p>
         <small>Pins</small> <Share used={owner.pins} limit={owner.maxPins} format={formatCount} />

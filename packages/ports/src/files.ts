@@ -191,7 +191,10 @@ export interface FilesApi {
     files: AsyncIterable<AddEntry>,
     options: AddOptions,
     editsFor: (top: readonly { readonly name: string; readonly cid: CidString }[]) => readonly TreeEdit[],
-    call?: Pick<AddCall, 'signal' | 'warn' | 'onBlock'>
+    call?: Pick<AddCall, 'signal' | 'warn' | 'onBlock'> & {
+      /** The edits may overwrite what is at or below this path, so that much may arrive beyond an owner's quota. */
+      readonly replaces?: string | undefined
+    }
   ): AsyncIterable<AddedOutput & Pick<ImportOutput, 'place'>>
   /** Opens an upload of raw blocks. `call.signal` applies to all its methods. */
   upload(call?: TreeUploadOptions): Promise<TreeUpload>

@@ -92,7 +92,6 @@ describe('the Debian package under systemd', { skip }, () => {
     const guide = await readFile(join(CHECKOUT, 'docs/start/sync.md'), 'utf8')
     for (const [, path, text] of guide.matchAll(/^Create `(\S+)`:\n\n```ini\n(.*?)```/gms))
       await bed.run(`printf %s ${quote(text!)} > ${path}`)
-    await type('quorate-ctl files keep 30d')
     const { token } = JSON.parse(
       await type('quorate-ctl --enc json token create --role pin --name nightly 2> /dev/null')
     )

@@ -55,7 +55,7 @@ it('gives way to writes and pins, oldest first, and not to uploads that fail', a
     const { bytes, removedBytes, softBytes } = await admin.owner('ann')
     assert.deepEqual([bytes, Math.round(removedBytes! / MB), softBytes], [0, 8, removedBytes])
 
-    await assert.rejects(write('/large', 11 * MB), { code: 'over-quota' })
+    await assert.rejects(write('/large', 11 * MB), { code: 'over-quota', message: /^(?!.*purge)/ })
     await assert.rejects(files.write('/x', randomBytes(5 * MB), { create: true, ifCid: (await files.stat('/')).cid }))
     // This upload has its claim while another write commits, and is never linked.
     await Array.fromAsync(client.add([{ path: 'loose', content: randomBytes(3 * MB) }], { noPin: true }))
@@ -81,6 +81,10 @@ it('replaces nine tenths of the quota again and again, and frees the disks', asy
   await simulate(1, async () => {
     const { daemons, files, write, sync, removed, assertFits } = await withOwner(6 * MB)
     for (let count = 0; count < 4; count++) await write('/big', 5.4 * MB).then(assertFits)
+    for (const path of ['/big', '/']) {
+      const sources = [{ path: 'big', content: randomBytes(5.4 * MB) }]
+      await Array.fromAsync(files.add(path, sources, { overwrite: 'file' })).then(assertFits)
+    }
     await files.rm('/big')
     assert.equal(await removed(), '/big')
     const source = join(tmpdir(), 'source')
@@ -120,7 +124,10 @@ it('keeps what was removed under a period of an admin, and a removal at a full q
     await files.rm('/firm')
     await admin.files.keep('default', { owner: 'ann' })
     await files.rm('/soft')
-    await assert.rejects(write('/new', 700_000), { code: 'over-quota' })
+    await assert.rejects(write('/new', 700_000), { code: 'over-quota', message: /files purge/ })
+    const kinds = await Array.fromAsync(files.removed('/'), ({ path, givesWay = false }) => `${path} ${givesWay}`)
+    assert.deepEqual(kinds.sort(), ['/firm false', '/soft true'])
+    assert.equal((await Array.fromAsync(files.versions('/soft')))[0]!.givesWay, true)
     assert.equal(await removed(), '/firm /soft')
     await write('/new', 500_000)
     assert.equal(await removed(), '/firm')

@@ -226,6 +226,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         assert.match(toPhoto, /\/share\/\w+\/Beach\.jpg$/)
         assert.equal((await fetch(toPhoto, { method: 'HEAD', redirect: 'manual' })).status, 200)
 
+        await admin.files.keep(0, { owner: ownerName })
         await user.button('Delete')
         await see('This cannot be undone')
         await user.submit('Delete permanently')
@@ -283,7 +284,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       })
 
       it('merges a folder that exists, and takes a file into the folder on which it is dropped', async () => {
-        await admin.files.keep(30 * 86_400_000, { owner: ownerName })
+        await admin.files.keep({ phone: 'default' as const, keyboard: 30 * 86_400_000 }[way], { owner: ownerName })
         for (const verb of ['skip', 'replace']) {
           await (verb === 'skip' ? open('Documents') : open())
           if (way === 'keyboard') await user.upload('Upload folder', local('Documents'))
@@ -329,7 +330,8 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         const root = await owner.files.flush()
         for (const name of ['Documents', 'Notes.txt']) await user.tick(`Select ${name}`)
         await onSelection('Delete')
-        await see('for 30 days')
+        await see(way === 'phone' ? '30 days, unless its space is needed' : '30 days. It uses storage')
+        await see('delete it permanently there')
         await user.submit('Delete')
         await shows('Photos', 'Budget.ods')
         await user.button('Undo')
@@ -340,7 +342,8 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await user.submit('Delete')
         await user.link('Trash')
         await user.link('Show deleted files')
-        await see('As it was until')
+        await see(way === 'phone' ? /Kept until .* at most/ : /Kept until (?!.*at most)/)
+        await see(way === 'phone' ? /plus .* of deleted files/ : /including .* of deleted files/)
         await check('deleted')
         await user.link('/Documents')
         await user.link('2027')
@@ -430,6 +433,23 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       ])
       await tab.close()
       await user.link('My files')
+    })
+
+    it('replaces a file that fills nine tenths of the quota, in one request or in parts', async () => {
+      for (const bytes of [5.4e6, 54e6]) {
+        const name = `tight-${bytes}`
+        await admin.ownerCreate(name, { quotaBytes: bytes / 0.9 })
+        const { token } = await admin.tokenCreate({ role: 'pin', owner: name })
+        const { files } = clientOf(token)
+        await files.write('/Tight.bin', randomBytes(bytes), { create: true })
+        await writeFile(local('Tight.bin'), randomBytes(bytes))
+        const user = await signIn(token, 'desktop')
+        await user.upload('Upload files', local('Tight.bin'))
+        await user.button('Replace')
+        await user.button('Close', user.page.getByRole('region', { name: 'Added', exact: true }))
+        await assertStored(files, 'Tight.bin')
+        await user.page.close()
+      }
     })
 
     it('reports a conflict with the spelling of the file', async () => {

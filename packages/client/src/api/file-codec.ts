@@ -83,8 +83,10 @@ const removedFile = {
   cid: s.cid,
   /** Together with `path`, this identifies the version. */
   removedAtMs: s.named('removed_at', s.time),
-  /** The file can be restored at least until this time. */
+  /** When the file expires. Without `givesWay`, it can be restored at least until this time. */
   untilMs: s.named('until', s.time),
+  /** Set for a file in the default history, which is dropped earlier if a quota or a disk needs the room. */
+  givesWay: s.optional(s.boolean),
   /** Set for a folder whose removed files are not all listed. Ask for the folders in it. */
   isCutOff: s.named('cut_off', s.optional(s.boolean))
 }
@@ -97,7 +99,9 @@ const fileVersion = {
   cid: s.cid,
   /** When the tree last had this version, and until when it keeps it. Both are absent for the current version. */
   removedAtMs: s.named('removed_at', s.optional(s.givenTime)),
-  untilMs: s.named('until', s.optional(s.givenTime))
+  untilMs: s.named('until', s.optional(s.givenTime)),
+  /** As in `RemovedFile`. */
+  givesWay: s.optional(s.boolean)
 }
 /** A version of a file or folder that a tree or its past has. */
 export interface FileVersion extends s.Shape<typeof fileVersion> {}

@@ -304,7 +304,7 @@ export const clusterShape = {
   ),
   keepRemovedMs: duration(
     '0s',
-    'The retention period for the content of removed pins. During this period, `quorate-ctl pin restore` can bring a pin back with its content. With `0s`, the next garbage collection deletes the content. The [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) applies if it is longer.',
+    'The retention period for the content of removed pins. During this period, `quorate-ctl pin restore` can bring a pin back with its content. With `0s`, the next garbage collection deletes the content. Any other value also replaces the [default history](trees.md#the-default-history) of trees that have no period of their own. The [policy of the cluster](../secure/cluster.md#one-policy-for-the-cluster) applies if it is longer.',
     // This duration is never passed to a timer, so it needs no upper limit.
     { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
   ),

@@ -37,6 +37,17 @@ function readLimits(args: Arguments): OwnerChanges {
   }
 }
 
+/** `bytes` includes the removed files that a retention period keeps, but not the default history. */
+function layoutPast({ bytes, removedBytes = 0, softBytes = 0 }: Owner): string[] {
+  const firmBytes = removedBytes - softBytes
+  return [
+    ...(firmBytes > 0
+      ? [`present: ${formatBytes(bytes - firmBytes)}`, `removed files: ${formatBytes(firmBytes)}`]
+      : []),
+    ...(softBytes > 0 ? [`removed files that give way: ${formatBytes(softBytes)}`] : [])
+  ]
+}
+
 function layoutOwner(owner: Owner): string {
   const { name, pins, maxPins, bytes, quotaBytes, maxCopies, recordBytes, leftoverBytes } = owner
   return [
@@ -44,6 +55,7 @@ function layoutOwner(owner: Owner): string {
     `pins: ${pins}${maxPins === 0 ? '' : ` of ${maxPins}`}`,
     `size: ${formatBytes(bytes)}${quotaBytes === 0 ? '' : ` of ${formatBytes(quotaBytes)}`}`,
     `copies: ${maxCopies === 0 ? 'no limit' : `at most ${maxCopies}`}`,
+    ...layoutPast(owner),
     ...(recordBytes ? [`names and metadata: ${formatBytes(recordBytes)}`] : []),
     ...(leftoverBytes ? [`removed, not deleted yet: ${formatBytes(leftoverBytes)}`] : [])
   ].join(' | ')

@@ -157,7 +157,7 @@ async function warnOfNoHistory({ client, signal, warn }: Context, path: string):
       ? ''
       : `, unless a version from before has them (see quorate-ctl files removed ${printable(path)})`
   await warn(
-    `the tree keeps no history, so deleted files cannot be restored${unless}. An admin changes that with: quorate-ctl files keep 30d`
+    `the tree keeps no history, so deleted files cannot be restored${unless}. An admin changes that with: quorate-ctl files keep default`
   )
 }
 

@@ -43,11 +43,11 @@ export const noVersions = (path: string): CtlError =>
     exitCode: exitCodes.refused
   })
 
-export const layoutVersion = ({ path, cid, removedAtMs, untilMs = 0 }: FileVersion): string =>
+export const layoutVersion = ({ path, cid, removedAtMs, untilMs = 0, givesWay }: FileVersion): string =>
   printable(
     removedAtMs === undefined
       ? `${cid} is the current version of ${path}`
-      : `${cid} was ${path} until ${layoutSecond(removedAtMs)}, and is kept until ${layoutSecond(untilMs)}`
+      : `${cid} was ${path} until ${layoutSecond(removedAtMs)}, and is kept until ${layoutSecond(untilMs)}${givesWay ? ' at most' : ''}`
   )
 
 /** A path in a tree, as a takedown sees it. */

@@ -170,7 +170,7 @@ export const changeCommands: readonly FilesCommand[] = [
   },
   {
     name: 'files rm',
-    describe: 'Remove files or folders, one after the other',
+    describe: 'Remove files or folders. They stay in the history until they expire or are purged',
     examples: ['files rm /draft.txt', 'files rm -r /photos/2019'],
     options: {
       recursive: { alias: 'r', type: 'boolean', describe: 'Remove folders with their contents' },

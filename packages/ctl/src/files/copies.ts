@@ -20,13 +20,19 @@ const DAY_MS = 86_400_000
 const layoutPeriod = (ms: number): string =>
   ms === 0 ? 'none' : ms % DAY_MS === 0 ? `${ms / DAY_MS}d` : formatDuration(ms)
 
+function layoutSize({ bytes, removedBytes }: TreeStatus): string {
+  if (bytes === undefined) return 'not measured yet'
+  if (removedBytes === undefined) return `${formatBytes(bytes)}, with the removed files`
+  return `${formatBytes(bytes)} (${formatBytes(bytes - removedBytes)} present, ${formatBytes(removedBytes)} removed)`
+}
+
 const layoutStatus = (status: TreeStatus): string =>
   [
     `Root:      ${status.root}`,
     `Revision:  ${status.revision}`,
-    `Size:      ${status.bytes === undefined ? 'not measured yet' : formatBytes(status.bytes)}`,
+    `Size:      ${layoutSize(status)}`,
     `Copies:    ${wantedCopies(status)}`,
-    `History:   ${layoutPeriod(status.keepMs)}`,
+    `History:   ${layoutPeriod(status.keepMs)}${status.givesWay ? ' by default, or less if a quota or a disk needs the room' : ''}`,
     `Access:    ${status.isPublic ? 'public, with its removed files' : 'private'}`,
     ...status.holders.map((peer, at) => `${at === 0 ? 'Holders:' : ''}`.padEnd(11) + peer)
   ].join('\n')
@@ -44,7 +50,7 @@ function readFactor(text: string): number {
 export const copiesCommands: readonly FilesCommand[] = [
   {
     name: 'files status',
-    describe: 'Show the root, the size and the holders of the tree',
+    describe: 'Show the root, the size, the history and the holders of the tree',
     examples: ['files status', 'files status --owner alice'],
     run: (_args, context) => printStatus(context)
   },
@@ -62,7 +68,7 @@ export const copiesCommands: readonly FilesCommand[] = [
   {
     name: 'files keep',
     describe: 'Set how long the tree keeps the files that are removed from now on',
-    examples: ['files keep 30d', 'files keep --owner alice default'],
+    examples: ['files keep 90d', 'files keep 0', 'files keep --owner alice default'],
     operands: { usage: '<duration, 0 or default>', min: 1, max: 1 },
     readsOwner: true,
     run: async (args, { client, signal, print }) => {

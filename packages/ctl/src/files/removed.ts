@@ -17,8 +17,10 @@ import { listView, relative } from '../views.ts'
 import { type FilesCommand, onePath, pathOrRoot, readPath } from './operands.ts'
 
 /** The time of the removal is printed exactly, because `files restore --removed-at` selects a version by it. */
-const layoutRemoved = ({ path, cid, removedAtMs, untilMs }: RemovedFile): string =>
-  printable(`${path} | ${cid} | Removed: ${formatTime(removedAtMs)} | Kept until: ${formatTime(untilMs)}`)
+const layoutRemoved = ({ path, cid, removedAtMs, untilMs, givesWay }: RemovedFile): string =>
+  printable(
+    `${path} | ${cid} | Removed: ${formatTime(removedAtMs)} | Kept until: ${formatTime(untilMs)}${givesWay ? ' at most' : ''}`
+  )
 
 function layoutPlace({ where, path, share }: ContentPlace): string {
   const places = { tree: 'the tree', past: 'the removed files', share: `the share ${share}` }
@@ -29,7 +31,7 @@ const printRemoved = listView(removedFileCodec, layoutRemoved, {
   columns: [
     { title: 'PATH', cell: ({ path }) => path, fit: 'wrapped' },
     { title: 'REMOVED AT', cell: ({ removedAtMs }) => formatTime(removedAtMs) },
-    { title: 'KEPT UNTIL', cell: ({ untilMs }) => relative(untilMs) },
+    { title: 'KEPT UNTIL', cell: ({ untilMs, givesWay }) => relative(untilMs) + (givesWay ? ' at most' : '') },
     { title: 'CID', cell: ({ cid }) => cid, fit: 'optional' }
   ]
 })
@@ -56,7 +58,7 @@ export const removedCommands: readonly FilesCommand[] = [
           { exitCode: exitCodes.incomplete }
         )
       if (count === 0 && io.stderrIsTty)
-        await io.writeErr('no removed files. They are kept only if the tree has a retention period. See "files keep"\n')
+        await io.writeErr('no removed files. "files status" shows how long the tree keeps them\n')
     }
   },
   {

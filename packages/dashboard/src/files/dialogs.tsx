@@ -1,6 +1,6 @@
 /** The dialogs that create a folder, and that rename, move, copy or delete entries. */
 
-import { ApiError } from '@quorate/client'
+import { ApiError, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from '../api.ts'
 import { Dialog, messageOf, showError, showNotice } from '../dialog.tsx'
@@ -9,6 +9,7 @@ import { counted, formatPeriod, shortName } from '../format.ts'
 import { refresh } from '../live.ts'
 import { Failure, Field } from '../parts.tsx'
 import { go, route } from '../route.ts'
+import { may } from '../session.ts'
 import { useLoaded } from '../use-read.ts'
 import { find, type Item, nameOf, pagesOf, parentOf } from './tree.ts'
 
@@ -153,9 +154,9 @@ function FolderChoice({ folder, without, onOpen }: ChoiceProps) {
 export function DeleteDialog({ items }: { readonly items: readonly Item[] }) {
   const { done, run, progress } = useBatch(items)
   // The dialog promises an undo, so it needs the retention period of this moment.
-  const read = async (signal: AbortSignal) => (await client.files.status({ signal })).keepMs
-  const [keepMs] = useLoaded((signal) => read(signal).catch(() => 0), [])
-  if (keepMs === undefined) return null
+  const [status, error] = useLoaded((signal) => client.files.status({ signal }), [])
+  if (status === undefined && error === '') return null
+  const { keepMs = 0, givesWay = false } = status ?? {}
   const undo = (): void =>
     void forEach(done, ({ treePath }) => client.files.restore(treePath)).then(
       () => showNotice(`${titleOf(done)} restored`),
@@ -174,14 +175,20 @@ export function DeleteDialog({ items }: { readonly items: readonly Item[] }) {
   return (
     <Dialog
       title={`Delete ${titleOf(items)}?`}
-      action={keepMs > 0 ? 'Delete' : 'Delete permanently'}
+      action={status?.keepMs === 0 ? 'Delete permanently' : 'Delete'}
       isDangerous
       onSubmit={submit}
     >
       {items.length > 1 && <p class="name">{names.join(', ') + (items.length > MAX_NAMED ? ', …' : '')}</p>}
       {items.some(({ entry }) => entry.type === 'directory') && <p>A folder is deleted with everything in it.</p>}
       {keepMs > 0 ? (
-        <p>You can restore it from “Deleted” for {formatPeriod(keepMs)}. It uses storage until then.</p>
+        <p>
+          You can restore it from “Deleted” for {formatPeriod(keepMs)}
+          {givesWay ? ', unless its space is needed earlier.' : '. It uses storage until then.'} If it is confidential,{' '}
+          {may(routes.filesPurge) ? 'delete it' : 'have an admin delete it'} permanently there.
+        </p>
+      ) : status === undefined ? (
+        <p class="failure">It is not known whether you can undo this: {error}</p>
       ) : (
         <p class="failure">This cannot be undone, because deleted files are not kept here.</p>
       )}

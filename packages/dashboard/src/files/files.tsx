@@ -109,6 +109,7 @@ export function Files() {
 }
 
 function TreeCopies({ status }: { readonly status: TreeStatus }) {
+  const { bytes, removedBytes = 0 } = status
   const setCopies = (factors: Factors, signal: AbortSignal) =>
     client.files.setCopies(factors.replicationFactorMin, factors.replicationFactorMax, { signal })
   const change = (
@@ -120,7 +121,8 @@ function TreeCopies({ status }: { readonly status: TreeStatus }) {
     <section class="actions" aria-label="Tree">
       <p class="quiet">
         {status.isPublic ? 'Public' : 'Private'} ·{' '}
-        {status.bytes !== undefined && `${formatBytes(status.bytes)} stored · `}Copies wanted: {copiesWanted(status)}
+        {bytes !== undefined && `${formatBytes(bytes - removedBytes)} stored · `}
+        {removedBytes > 0 && `${formatBytes(removedBytes)} of deleted files · `}Copies wanted: {copiesWanted(status)}
       </p>
       {may(routes.filesCopies) && <DialogButton opens={change}>Change copies</DialogButton>}
       <DialogButton opens={<WebdavDialog />}>Connect with WebDAV</DialogButton>

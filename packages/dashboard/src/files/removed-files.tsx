@@ -19,6 +19,13 @@ interface RemovedProps {
   readonly of: string | undefined
 }
 
+function ruleOf({ keepMs, givesWay }: TreeStatus): string {
+  if (keepMs === 0) return 'Deleted and replaced files are not kept here. An admin can change that.'
+  return givesWay
+    ? `Deleted and replaced files are kept for ${formatPeriod(keepMs)}. The oldest go earlier if the space is needed.`
+    : `Deleted and replaced files are kept for at least ${formatPeriod(keepMs)}, and use storage until then.`
+}
+
 export function RemovedFiles({ status, of }: RemovedProps) {
   const [typed, setTyped] = useState('')
   const [path, search] = typed.startsWith('/') ? [typed, ''] : [of ?? '/', typed.trim()]
@@ -36,9 +43,6 @@ export function RemovedFiles({ status, of }: RemovedProps) {
       </DialogButton>
     )
   const { rows = [], count = 0 } = listing ?? {}
-  const rule = status?.keepMs
-    ? `Deleted and replaced files are kept for at least ${formatPeriod(status.keepMs)}, and use storage until then.`
-    : 'Deleted and replaced files are not kept here. An admin can change that.'
   return (
     <>
       <div class="heading">
@@ -64,7 +68,7 @@ export function RemovedFiles({ status, of }: RemovedProps) {
           {count > 0 && search === '' && purgeButton(path, 'Delete all permanently')}
         </div>
       </div>
-      {status !== undefined && <p class="quiet">{rule}</p>}
+      {status !== undefined && <p class="quiet">{ruleOf(status)}</p>}
       {error !== '' || listing === undefined ? (
         <NotLoaded what="deleted files" error={error} />
       ) : count === 0 ? (
@@ -77,6 +81,7 @@ export function RemovedFiles({ status, of }: RemovedProps) {
                 <a href={linkToVersion(file)}>{shortName(file.path)}</a>
                 <p class="quiet">
                   As it was until {formatDate(file.removedAtMs)} · Kept until {formatDate(file.untilMs)}
+                  {file.givesWay && ' at most'}
                   {file.isCutOff && ' · Not all of its deleted files are listed. Search for a /path in it'}
                 </p>
               </div>
@@ -156,10 +161,13 @@ export const RestoreButton = (version: Version) =>
 
 function RestoreDialog({ path, removedAtMs }: Version) {
   const read = async (signal: AbortSignal) => {
-    const [entry, { keepMs }] = await Promise.all([find(path, signal), client.files.status({ signal })])
-    return { isTaken: entry !== undefined, isKept: keepMs > 0 }
+    const [entry, { keepMs, givesWay }] = await Promise.all([find(path, signal), client.files.status({ signal })])
+    return { isTaken: entry !== undefined, isKept: keepMs > 0, givesWay }
   }
-  const [present] = useLoaded((signal) => read(signal).catch(() => ({ isTaken: false, isKept: false })), [])
+  const [present] = useLoaded(
+    (signal) => read(signal).catch(() => ({ isTaken: false, isKept: false, givesWay: false })),
+    []
+  )
   if (present === undefined) return null
   const restore = async (values: FormData, signal: AbortSignal): Promise<void> => {
     const to = String(values.get('to'))
@@ -173,8 +181,8 @@ function RestoreDialog({ path, removedAtMs }: Version) {
       <Field label="Restore as" name="to" required autocapitalize="none" spellcheck={false} defaultValue={path} />
       {present.isTaken && (
         <p class={present.isKept ? '' : 'failure'}>
-          This replaces the current version, which {present.isKept ? 'becomes an earlier version' : 'is then lost'}. To
-          have both, change the name.
+          This replaces the current version, which {present.isKept ? 'becomes an earlier version' : 'is then lost'}
+          {present.givesWay && ' if there is room'}. To have both, change the name.
         </p>
       )}
     </Dialog>

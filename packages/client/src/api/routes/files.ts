@@ -362,7 +362,7 @@ export const fileRoutes = {
     }),
     answer: objectOf(treeStatusCodec),
     meaning:
-      'Sets how long a tree keeps the files that are [removed](../start/files.md#recover-a-removed-file) from now on. `period` is a duration such as `720h`, or `default` for `cluster.keep_removed`.'
+      'Sets how long a tree keeps the files that are [removed](../start/files.md#recover-a-removed-file) from now on. `period` is a duration such as `720h`, `0` for none, or `default` for `cluster.keep_removed` if that is set, and otherwise for the [default history](trees.md#the-default-history).'
   }),
   filesPublic: route('POST', '/files/public', {
     role: 'admin',

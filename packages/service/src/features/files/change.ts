@@ -14,7 +14,7 @@ import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
 import { DIGEST_LENGTH, type LastSync } from '../../state/trees/last-syncs.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import { switchLimits } from '../../state/trees/tree-ops.ts'
-import { PURGE_ADVICE } from '../owners/index.ts'
+import { purgeAdvice } from '../owners/index.ts'
 import type { PurgedEntry } from './purged-files.ts'
 
 /** Maximum length of the JSON text of one change. */
@@ -167,10 +167,10 @@ export function decodeChange(text: string): Change {
 export const broughtBy = (list: readonly TreeEdit[] = []): CidString[] =>
   list.flatMap((edit) => (edit.op === 'put' ? edit.cid : edit.op === 'write' ? edit.data.cid : []))
 
-export const refusalFor = (error: unknown): Verdict => ({
+export const refusalFor = (error: unknown, past?: Parameters<typeof purgeAdvice>[0]): Verdict => ({
   isOfEdit: error instanceof TreeEditError,
   code: error instanceof TreeEditError ? error.code : codeOf(error),
-  message: JSON.stringify(errorMessage(error) + (codeOf(error) === 'over-quota' ? `. ${PURGE_ADVICE}` : ''))
+  message: JSON.stringify(errorMessage(error) + (codeOf(error) === 'over-quota' ? purgeAdvice(past) : ''))
 })
 
 /** Returns the result that a verdict reports, or throws its refusal. */

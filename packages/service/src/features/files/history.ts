@@ -103,7 +103,7 @@ export class History {
     const advice =
       results.length > 0
         ? `The earliest one is of ${new Date(results.at(-1)!.removedAtMs).toJSON()}`
-        : 'Syncs are recorded while the tree has a retention period (`files keep`). `files removed` lists other versions'
+        : 'A sync is kept only while the tree has a history (see `files status`). `files removed` lists other versions'
     throw new TreeEditError('not-found', `no sync of ${path} up to ${new Date(atMs).toJSON()} is kept. ${advice}`)
   }
 

@@ -291,7 +291,7 @@ export class TreeQueue {
           // Cancel first, so that a caller who gets the refusal finds no trace of its change.
           await this.#settled(id, term)
           if (isOfOne && changing.length > 1) most = 1
-          else for (const one of refused) this.#answer(one, refusalFor(error))
+          else for (const one of refused) this.#answer(one, refusalFor(error, this.#parts.trees().get(id)?.past))
         }
       }
     } catch (error) {

@@ -36,9 +36,12 @@ import { uploadRoute, withEnoughCopies } from '../../api/rest/routes/add.ts'
 import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
 import { filesFor } from './files-for.ts'
 import { NameSearch } from './name-search.ts'
-import { cleanPath } from './removed-files.ts'
+import { cleanPath, isSoft } from './removed-files.ts'
 import { syncRoutes } from './sync-routes.ts'
 import { webdavRoutes } from './webdav/routes.ts'
+
+const withGivesWay = <T extends { readonly untilMs?: number | undefined }>(row: T): T =>
+  isSoft(row.untilMs ?? 0) ? { ...row, givesWay: true } : row
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 
@@ -111,7 +114,10 @@ export function fileRoutes(
     // Each item waits for the next one, because the last item also gets the new root.
     let last: AddedOutput | undefined
     for await (const output of withRootWarning((warn) =>
-      withEnoughCopies(filesOf(call).add(entries, options, editsFor, { signal, warn }), options)
+      withEnoughCopies(
+        filesOf(call).add(entries, options, editsFor, { signal, warn, replaces: overwrite && path }),
+        options
+      )
     )) {
       if (last !== undefined) yield last
       last = output
@@ -178,11 +184,12 @@ export function fileRoutes(
   server.object(routes.filesSynced, (call) =>
     filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
   )
-  server.stream(routes.filesRemoved, (call) =>
-    filesOf(call).removed(call.query.path, { search: call.query.search, signal: call.signal })
-  )
+  server.stream(routes.filesRemoved, async function* (call) {
+    const { path, search } = call.query
+    for await (const row of filesOf(call).removed(path, { search, signal: call.signal })) yield withGivesWay(row)
+  })
   server.stream(routes.filesVersions, async function* (call) {
-    yield* await filesOf(call).versions(call.query.path, { signal: call.signal })
+    yield* (await filesOf(call).versions(call.query.path, { signal: call.signal })).map(withGivesWay)
   })
   server.object(routes.filesRestore, async (call) => {
     const { path, force, ...options } = call.query

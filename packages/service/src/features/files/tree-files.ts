@@ -193,6 +193,15 @@ export class TreeFiles implements FilesApi {
     }, call)
   }
 
+  /** Returns 0 if the path cannot be read. The edit then reports the cause. */
+  async #sizeAt(path: string, call: AbortOptions): Promise<number> {
+    const { connector, denyList } = this.#parts
+    return await this.lookInto(async (root) => {
+      using editor = openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid), this.#tree)
+      return (await editor.linkAt(path))?.dagBytes ?? 0
+    }, call).catch(() => 0)
+  }
+
   async lookInto<T>(look: (root: CidString) => Promise<T>, call: AbortOptions = {}): Promise<T> {
     const first = await this.version(call)
     const sinceMs = performance.now()
@@ -283,7 +292,7 @@ export class TreeFiles implements FilesApi {
     entries: AsyncIterable<AddEntry>,
     options: AddOptions,
     editsFor: Parameters<FilesApi['add']>[2],
-    call: AddCall = {}
+    { replaces, ...call }: AddCall = {}
   ): AsyncGenerator<AddOutput> {
     const { onlyHash, shard, nocopy, format, noPin } = options
     // Inlined content is part of a CID, which can reach the log, and which no erasure removes.
@@ -292,7 +301,9 @@ export class TreeFiles implements FilesApi {
     const [name] = Object.entries(unfit).find(([, isSet]) => isSet) ?? []
     if (name !== undefined) throw new BadRequestError(`an upload with ${name} cannot be added to a tree`)
     const { api } = this.#parts
-    using upload = await this.#upload(noPin ? this.#owned : undefined, call)
+    const owned = noPin ? this.#owned : undefined
+    const replacedBytes = owned === undefined || replaces === undefined ? 0 : await this.#sizeAt(replaces, call)
+    using upload = await this.#upload(owned, { ...call, replacedBytes })
     const { content } = this.#tree === '' ? api : api.ofOwner(this.#tree)
     const top: { name: string; cid: CidString }[] = []
     let last: AddOutput | undefined

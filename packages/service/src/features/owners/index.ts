@@ -40,7 +40,7 @@ export { bytesBesideTree, lastingBytes, refuseExcess, uploadedBytes } from './al
 export { measureDag } from './measure.ts'
 export { OwnerLog } from './owner-log.ts'
 export { refuseCopies } from './owner-request.ts'
-export { PURGE_ADVICE } from './room.ts'
+export { purgeAdvice } from './room.ts'
 export * from './saved-owners.ts'
 
 /** How long the removal of an owner waits for the members to delete the owner's content. */

@@ -45,14 +45,18 @@ const BLOCK_OVERHEAD_BYTES = 128
  */
 const MAX_DISCARDING_BLOCKS = 200_000
 
-export const PURGE_ADVICE = 'Removed files count too while they are kept, so `files purge` may make room'
+/** Returns the end of a message about a full quota. Purging only the default history would make no room. */
+export const purgeAdvice = ({ removedBytes, softBytes }: Pick<Owner, 'removedBytes' | 'softBytes'> = {}): string =>
+  softBytes && softBytes === removedBytes
+    ? ''
+    : '. Removed files count too if a retention period keeps them, so `files purge` may make room'
 
 export class NoRoomError extends ApiError {
   /** True if the content received so far would have fitted without the owner's other running uploads and fetches. */
   readonly isShared: boolean
 
   constructor(
-    { name, bytes, quotaBytes }: Owner,
+    { name, bytes, quotaBytes, ...past }: Owner,
     ownBytes: number,
     otherBytes: number,
     replacedBytes = 0,
@@ -63,7 +67,7 @@ export class NoRoomError extends ApiError {
     const replacing = replacedBytes > 0 && !isOfTree ? ` to replace content of ${text(replacedBytes)}` : ''
     super(
       'over-quota',
-      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this request needs at least ${text(ownBytes)}${replacing}${isOfTree ? `. ${PURGE_ADVICE}` : ''}`
+      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this request needs at least ${text(ownBytes)}${replacing}${isOfTree ? purgeAdvice(past) : ''}`
     )
     this.isShared = bytes + ownBytes - replacedBytes <= quotaBytes
   }

@@ -143,7 +143,11 @@ async function* pagesOf(content: OpenContent): AsyncGenerator<readonly ContentEn
 }
 
 async function spaceOf({ sender, parts, files, signal }: DavRequest): Promise<Subject['space']> {
-  if (sender?.owner === undefined) return { used: (await files.state({ signal })).bytes }
+  if (sender?.owner === undefined) {
+    // As for an owner, the default history is not used space.
+    const { bytes, removedBytes = 0, givesWay } = await files.state({ signal })
+    return { used: bytes && bytes - (givesWay ? removedBytes : 0) }
+  }
   const { bytes, quotaBytes } = await parts.owners.get(sender.owner, { signal })
   return { used: bytes, available: quotaBytes === 0 ? undefined : Math.max(0, quotaBytes - bytes) }
 }

@@ -233,6 +233,11 @@ export const metricTable: readonly MetricSpec[] = [
     ({ bytes }) => bytes
   ),
   ofOwners(
+    'quorate_owner_soft_bytes',
+    'The size of the default history of an owner, in bytes. These removed files take disk space, but no quota.',
+    ({ softBytes = 0 }) => softBytes
+  ),
+  ofOwners(
     'quorate_owner_quota_bytes',
     'The quota of an owner in bytes, or 0 if there is no limit.',
     ({ quotaBytes }) => quotaBytes
