@@ -345,6 +345,25 @@ describe('doctor', () => {
     }
   })
 
+  it('begins its advice for a full disk with the step that frees the most', () => {
+    const trees = [
+      { owner: '', presentBytes: 5, removedBytes: 20, holders: [peerA] },
+      { owner: 'alice', presentBytes: 7, removedBytes: 30 }
+    ]
+    const judge = (diskUse: Partial<NonNullable<Facts['diskUse']>>, pinned = 90) =>
+      diagnose({
+        ...healthy,
+        free: [metric('freespace', peerA, 5)],
+        diskUse: { trees, pinnedBytes: { [peerA]: pinned }, hasTrash: false, ...diskUse }
+      }).find(({ check }) => check === 'disk')!
+    assert.match(judge({}).message, /alice has 7 B present and 30 B removed/)
+    assert.match(judge({}).advice, /^delete 30 B[^;]*files purge --owner alice \/; delete 20 B[^;]*purge \/; .*ipfs gc/)
+    assert.match(judge({}, 60).advice, /^delete unpinned blocks \(at least 40 B\)/)
+    assert.doesNotMatch(judge({}, 60).advice, /pin purge/)
+    assert.match(judge({ hasTrash: true }, 60).advice, /^empty the trash[^;]*pin purge/)
+    assert.doesNotMatch(judge({ trees: [{ ...trees[0]!, holders: [peerB] }] }).advice, /files purge/)
+  })
+
   it('does not suspect the secret of a peer that was stopped or whose port is closed', () => {
     const [a, b] = healthy.peers as [Facts['peers'][number], Facts['peers'][number]]
     const down: Facts = { ...healthy, peers: [a, { ...b, peername: '', error: 'no answer' }] }

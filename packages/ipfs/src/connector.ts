@@ -96,6 +96,8 @@ export const COLLECT_AT = 0.9
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number
+  /** Set if another program has filled the disk: this much must be freed before the limit allows a new block. */
+  readonly deficitBytes?: number
 }
 
 /**

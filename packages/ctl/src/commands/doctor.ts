@@ -3,7 +3,6 @@
  * equivalent.
  */
 
-import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
@@ -22,6 +21,7 @@ import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { featureLevel } from '../doctor/feature-level.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
+import { fullDisks } from '../doctor/full-disks.ts'
 import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { privateHolders } from '../doctor/private-holders.ts'
@@ -35,7 +35,6 @@ import { printable } from '../layout.ts'
 import { withManualLinks } from '../manual-links.ts'
 import { judgeHealth } from './peers-health.ts'
 
-const LOW_SPACE = 0.1
 /** A pin that receives no block for this long is reported as stuck, even though its attempt has not timed out yet. */
 const STUCK_MS = 15_000
 
@@ -101,7 +100,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ),
     ...judge(
       'disk',
-      (known) => [...disk(known), ...failedDisks(known)],
+      (known) => [...fullDisks(known), ...failedDisks(known)],
       'no disk is almost full',
       noCluster ?? failures.disks,
       unmeasured
@@ -240,19 +239,6 @@ function quorum(facts: Facts): Finding[] {
   const commands = sick.flatMap(({ id }) => (isSlow(id) ? [] : [`quorate-ctl peers rm ${id}`])).join('; ')
   const advice = commands === '' ? SLOW_ADVICE : `start the server, or remove it from the cluster: ${commands}`
   return [problem('quorum', `a server is not taking part in consensus. ${list}`, advice)]
-}
-
-function disk(facts: Facts): Finding[] {
-  return facts.free.flatMap(({ peer, weight: free }) => {
-    const used = Number(facts.used.find((metric) => metric.peer === peer)?.value ?? 0)
-    // The comparison is strict, because an empty repository on a full disk has 0 of 0 bytes free.
-    if (free > LOW_SPACE * (free + used)) return []
-    return problem(
-      'disk',
-      `${nameOf(facts, peer)} has only ${formatBytes(free)} of its ${formatBytes(free + used)} of storage free`,
-      'delete unpinned blocks with quorate-ctl ipfs gc. If cluster.keep_removed is set, first empty the trash with quorate-ctl pin purge. If that is not enough, move pins to other peers with quorate-ctl peers rebalance, free space on the disk, or raise the storage limit of the peer'
-    )
-  })
 }
 
 /**

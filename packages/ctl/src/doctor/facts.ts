@@ -31,6 +31,7 @@ import {
 } from '@quorate/client'
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
+import { type DiskUse, findDiskUse, lowOnSpace } from './disk-use.ts'
 import { findUnreplaced } from './unreplaced-holders.ts'
 
 /**
@@ -81,6 +82,8 @@ export interface Facts {
   readonly alerts: readonly Alert[]
   readonly free: readonly PeerMetric[]
   readonly used: readonly PeerMetric[]
+  /** What takes the space. It is collected only if a disk is almost full. */
+  readonly diskUse?: DiskUse | undefined
   readonly backups?: readonly PeerMetric[]
   readonly count?: GlobalStatusCount | undefined
   /** The first few pins that have a failed copy. Each lists only its failed copies. */
@@ -204,7 +207,12 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
   }
-  return { ...answers, agent, members, peers, ...(checks.length > 0 && { checks }), failures }
+  const full = lowOnSpace(answers).map(({ peer }) => peer)
+  const diskUse =
+    full.length === 0
+      ? undefined
+      : await findDiskUse(client, full, (request) => ask(undefined, request, DIAL_TIMEOUT_MS))
+  return { ...answers, diskUse, agent, members, peers, ...(checks.length > 0 && { checks }), failures }
 }
 
 /** Like `Promise.all`, but for an object: waits for all its values, and returns the results under the same keys. */

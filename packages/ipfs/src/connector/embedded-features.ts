@@ -31,9 +31,10 @@ export interface Embedder {
    * Called if the repository is still nearly full after a garbage collection. The embedder may unpin content that it
    * can do without, and the node then collects again.
    *
-   * @returns whether anything was unpinned
+   * @param isRepeat - whether this collection has followed an earlier answer of `true`
+   * @returns whether the node should collect again
    */
-  makeRoom?(signal: AbortSignal): Promise<boolean>
+  makeRoom?(signal: AbortSignal, isRepeat: boolean): Promise<boolean>
   /**
    * Called before the node grants a lease, unless the embedder has not yet seen an empty list of leases since the last
    * call. The embedder must end the leases. Without this method, the node grants none.

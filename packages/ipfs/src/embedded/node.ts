@@ -77,7 +77,7 @@ export interface NodeEmbedder {
   /** See `Embedder.onLease`. Resolves to undefined if the node must not grant leases now. */
   onLease?(): Promise<string | undefined>
   /** See `Embedder.makeRoom`. */
-  makeRoom?(signal: AbortSignal): Promise<boolean>
+  makeRoom?(signal: AbortSignal, isRepeat: boolean): Promise<boolean>
   /** See `Embedder.mayReveal`. */
   mayReveal?(cid: string, signal: AbortSignal): Promise<boolean>
   /** Called when a block was deleted, lost, moved or made private. */
@@ -200,7 +200,7 @@ export class EmbeddedNode {
     this.collector = new Collector({
       garbage: this.garbage,
       repoStat: () => this.writer.repoStat(),
-      makeRoom: async (signal) => (await embedder.makeRoom?.(signal)) ?? false,
+      makeRoom: async (signal, isRepeat) => (await embedder.makeRoom?.(signal, isRepeat)) ?? false,
       logger
     })
     this.#scrubber = new Scrubber({ blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })

@@ -116,6 +116,8 @@ export interface Hooks {
    * stored can be cleaned up (`takedown`). Await the result before the refusal is sent.
    */
   onRefused(refusal: RefusedUpload): unknown
+  /** Implements `Embedder.makeRoom` with the default history of the trees that this peer holds (`files`). */
+  readonly dropHistory?: (signal: AbortSignal, isRepeat: boolean) => Promise<boolean>
   /** Waits briefly until this peer obeys the current policy of the cluster. It never rejects (`policy`). */
   readonly awaitPolicy?: (signal: AbortSignal) => Promise<void>
   /** Streams the events of one owner's pins (`owners`). */

@@ -103,9 +103,10 @@ export class Leasing {
     using deadline = new Deadline(GRANT_MS, stopped)
     const receipt = uploads.receipts.open()
     // A version of a tree is pinned by its difference, which has no use for the noted links.
-    if (leases.every(({ lineage }) => lineage !== '')) uploads.receipts.distrust(receipt)
+    const isOfTree = leases.every(({ lineage }) => lineage !== '')
+    if (isOfTree) uploads.receipts.distrust(receipt)
     try {
-      await uploads.keep(records, receipt, { isHashed, ifFull: () => undefined })
+      await uploads.keep(records, receipt, { isHashed, isUrgent: isOfTree, ifFull: () => undefined })
       const grant = (lease: Lease) => pinner.lease(lease, !isPublic && lease.lineage !== '', deadline.signal)
       return await Promise.all(leases.map((lease) => grant(lease).catch(() => undefined)))
     } catch {

@@ -130,7 +130,8 @@ export class BlockLoader {
     const block = known === undefined ? await network.exchange.want(cid, signal, take, fallback) : take(known)
     try {
       if (isStored) await blocks.room()
-      else await (known ? writer.storeAnyway(cid, known) : writer.store(cid, block.bytes!, isCold(block.size)))
+      else
+        await (known ? writer.storeAnyway(cid, known) : writer.store(cid, block.bytes!, isCold(block.size), !mustStore))
     } catch (error) {
       if (mustStore || errorCode(error) !== 'no-space') throw error
     }

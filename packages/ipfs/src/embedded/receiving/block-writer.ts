@@ -35,7 +35,9 @@ export class BlockWriter {
 
   repoStat(): RepoStat {
     const { bytes } = this.#parts.blocks
-    return { repoSizeBytes: bytes, storageMaxBytes: this.#parts.limit.bytes(bytes) }
+    const storageMaxBytes = this.#parts.limit.bytes(bytes)
+    const { deficitBytes } = this.#parts.limit
+    return { repoSizeBytes: bytes, storageMaxBytes, ...(deficitBytes > 0 && { deficitBytes }) }
   }
 
   isErased(cid: CID): boolean {
@@ -57,17 +59,18 @@ export class BlockWriter {
    * that collection first.
    *
    * @param isCold - true if nobody is expected to read the block soon
+   * @param isUrgent - see `Collector.waitsForRoom`
    * @returns false if the block already existed
    * @throws {IpfsRequestError} `no-space` if the repository is full, or `denied` if the block is erased
    */
-  async store(cid: CID, data: Uint8Array, isCold = false): Promise<boolean> {
+  async store(cid: CID, data: Uint8Array, isCold = false, isUrgent = false): Promise<boolean> {
     const { blocks, collector, limit } = this.#parts
     this.assertNotErased(cid)
     const exceeds = (part: number): boolean => {
       const { bytes } = blocks
       return bytes + data.byteLength > part * limit.bytes(bytes) && !blocks.has(cid)
     }
-    for (const wait of collector.waitsForRoom(exceeds)) {
+    for (const wait of collector.waitsForRoom(exceeds, isUrgent)) {
       blocks.pace.hurry()
       await wait
     }
@@ -90,7 +93,7 @@ export class BlockWriter {
   async storeAnyway(cid: CID, data: Uint8Array): Promise<boolean> {
     const { blocks, folder } = this.#parts
     try {
-      return await this.store(cid, data)
+      return await this.store(cid, data, false, true)
     } catch (error) {
       if (errorCode(error) !== 'no-space') throw error
     }

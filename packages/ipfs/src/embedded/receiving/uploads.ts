@@ -31,6 +31,8 @@ export interface KeepOptions {
   readonly isHashed?: boolean | undefined
   /** Stores the blocks even if the repository or its disk is full. */
   readonly usesReserve?: boolean
+  /** See `Collector.waitsForRoom`. */
+  readonly isUrgent?: boolean
   /** True if the blocks are a copy of an upload at another node, from which they will probably be read first. */
   readonly isCopy?: boolean
   /** Takes each block for which there is no room. Without it, such a block is an error. */
@@ -127,7 +129,7 @@ export class Uploads {
   async keep(
     records: readonly ReceivedRecord[],
     receipt: Receipt,
-    { isHashed, usesReserve = false, isCopy = false, ifFull }: KeepOptions = {}
+    { isHashed, usesReserve = false, isUrgent = false, isCopy = false, ifFull }: KeepOptions = {}
   ): Promise<void> {
     const { blocks, writer, publicity } = this.#parts
     const isPublic = publicity.uploads.has(receipt)
@@ -147,7 +149,7 @@ export class Uploads {
         const isCold = isCopy && bytes.length >= LARGE_BLOCK_BYTES
         try {
           const isAdded = !usesReserve && writer.hasRoomFor(bytes) && writer.add(cid, bytes, isCold)
-          if (!isAdded) await this.#storeOrRepair(cid, bytes, usesReserve)
+          if (!isAdded) await this.#storeOrRepair(cid, bytes, usesReserve, isUrgent)
           if (isPublic) publicity.publish(cid)
         } catch (error) {
           if (ifFull === undefined || errorCode(error) !== 'no-space') throw error
@@ -168,9 +170,10 @@ export class Uploads {
    * Stores a block, and makes room for it if necessary. A copy that exists already is verified, and is replaced if it
    * is damaged. Uploading content again thus repairs it.
    */
-  async #storeOrRepair(cid: CID, bytes: Uint8Array, usesReserve: boolean): Promise<void> {
+  async #storeOrRepair(cid: CID, bytes: Uint8Array, usesReserve: boolean, isUrgent: boolean): Promise<void> {
     const { blocks, writer } = this.#parts
-    const store = (): Promise<boolean> => (usesReserve ? writer.storeAnyway(cid, bytes) : writer.store(cid, bytes))
+    const store = (): Promise<boolean> =>
+      usesReserve ? writer.storeAnyway(cid, bytes) : writer.store(cid, bytes, false, isUrgent)
     if (!(await store()) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact') await store()
   }
 

@@ -29,7 +29,7 @@ export interface CollectorComponents {
   readonly garbage: Garbage
   readonly repoStat: () => RepoStat
   /** See `Embedder.makeRoom`. */
-  readonly makeRoom: (signal: AbortSignal) => Promise<boolean>
+  readonly makeRoom: (signal: AbortSignal, isRepeat: boolean) => Promise<boolean>
   readonly logger: Logger
 }
 
@@ -47,6 +47,10 @@ export class Collector {
   #mayHaveGarbage = true
   /** False if the embedder has answered since the last removal that it has nothing to release. */
   #mayMakeRoom = true
+  /** The embedder releases some content only if a block does not fit, so it is asked once more when that happens. */
+  #hasAskedWhenFull = false
+  /** The number of collections that are waiting for the embedder. */
+  #asking = 0
   /** The size of the repository at the end of the last successful collection. */
   #bytesAfterCollection = 0
   /**
@@ -77,6 +81,7 @@ export class Collector {
   noteGarbage(): void {
     this.#mayHaveGarbage = true
     this.#mayMakeRoom = true
+    this.#hasAskedWhenFull = false
   }
 
   /**
@@ -89,8 +94,10 @@ export class Collector {
    *
    * @param exceeds - returns whether the repository, including the new block, would exceed the given fraction of its
    *   limit
+   * @param isUrgent - true if the embedder may need this block to release content. It then does not wait for the
+   *   embedder, which would be a deadlock
    */
-  *waitsForRoom(exceeds: (part: number) => boolean): Generator<Promise<void>> {
+  *waitsForRoom(exceeds: (part: number) => boolean, isUrgent = false): Generator<Promise<void>> {
     // Wait for up to two collections. The first may have been running already, and then does not delete blocks that
     // became garbage after it began.
     for (let round = 0; round < 2 && exceeds(COLLECT_AT); round++) {
@@ -99,6 +106,7 @@ export class Collector {
       const part = 1 - Math.min(COPY_SHARE, COPY_BYTES / this.#parts.repoStat().storageMaxBytes)
       if (collecting === undefined || !exceeds(part)) return
       while (this.#collecting === collecting && exceeds(part)) {
+        if (isUrgent && this.#asking > 0) return
         this.#nextLook ??= pause(LOOK_INTERVAL_MS).then(() => {
           this.#nextLook = undefined
         })
@@ -117,7 +125,7 @@ export class Collector {
     const { repoSizeBytes, storageMaxBytes } = this.#parts.repoStat()
     const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
     const isDue = performance.now() - (this.#collectFailure?.atMs ?? Number.NEGATIVE_INFINITY) >= COLLECT_RETRY_MS
-    const mayFree = this.#mayHaveGarbage || this.#mayMakeRoom
+    const mayFree = this.#mayHaveGarbage || this.#mayMakeRoom || (!this.#hasAskedWhenFull && isFull())
     if (this.#isStarted && !this.#stopping.signal.aborted && mayFree && isDue && (hasGrown || isFull())) {
       this.#collecting ??= this.#collectAutomatically(isFull).finally(() => {
         this.#collecting = undefined
@@ -138,12 +146,13 @@ export class Collector {
     wipesRemains = true,
     isFull = () => false
   ): AsyncGenerator<{ cid: string }> {
+    let rounds = 0
     try {
       do {
         this.#mayHaveGarbage = false
         for await (const cid of this.#parts.garbage.collect(signal, collectsUnknown, wipesRemains))
           yield { cid: cid.toString() }
-      } while (await this.#madeRoom(signal, isFull))
+      } while (await this.#madeRoom(signal, isFull, rounds++ > 0))
       this.#bytesAfterCollection = this.#parts.repoStat().repoSizeBytes
       this.#collectFailure = undefined
     } catch (error) {
@@ -152,11 +161,13 @@ export class Collector {
     }
   }
 
-  async #madeRoom(signal: AbortSignal, isFull: () => boolean): Promise<boolean> {
+  async #madeRoom(signal: AbortSignal, isFull: () => boolean, isRepeat: boolean): Promise<boolean> {
     const { repoSizeBytes, storageMaxBytes } = this.#parts.repoStat()
     if (repoSizeBytes < COLLECT_AT * storageMaxBytes && !isFull()) return false
     this.#mayMakeRoom = false
-    const hasReleased = await this.#parts.makeRoom(signal)
+    this.#hasAskedWhenFull = isFull()
+    this.#asking++
+    const hasReleased = await this.#parts.makeRoom(signal, isRepeat).finally(() => this.#asking--)
     this.#mayMakeRoom ||= hasReleased
     return hasReleased
   }

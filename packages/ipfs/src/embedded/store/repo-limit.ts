@@ -32,6 +32,8 @@ export class RepoLimit {
   readonly #readSpace: () => DiskSpace | undefined
   readonly #disks: ListedDisks | undefined
   #bytes = 0
+  /** See `RepoStat.deficitBytes`. It belongs to the last result of `bytes`. */
+  deficitBytes = 0
   #readAtMs = Number.NEGATIVE_INFINITY
 
   /**
@@ -59,7 +61,9 @@ export class RepoLimit {
     // The limit can be cached, because storing blocks does not change it: the used space grows by as much as the free
     // space shrinks.
     if (nowMs - this.#readAtMs >= READ_INTERVAL_MS) {
-      this.#bytes = Math.min(this.#storageMaxBytes, usedBytes + Math.max(0, spareBytes(this.#readSpace())))
+      const spare = spareBytes(this.#readSpace())
+      this.#bytes = Math.min(this.#storageMaxBytes, usedBytes + Math.max(0, spare))
+      this.deficitBytes = Math.max(0, this.#bytes - (usedBytes + spare))
       this.#readAtMs = nowMs
     }
     return this.#bytes

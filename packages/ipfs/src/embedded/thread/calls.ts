@@ -30,7 +30,7 @@ import type { Handler, ServedCall } from './channel.ts'
 export interface EmbedderCalls {
   missingPins(call: ServedCall): AsyncIterable<PinRoot>
   onLease(call: ServedCall): Promise<string | undefined>
-  makeRoom(call: ServedCall): Promise<boolean>
+  makeRoom(call: ServedCall, isRepeat: boolean): Promise<boolean>
   mayReveal(call: ServedCall, cid: CidString): Promise<boolean>
 }
 

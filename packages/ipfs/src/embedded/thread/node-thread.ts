@@ -159,7 +159,7 @@ export class NodeThread {
     const handlers: Record<keyof EmbedderCalls, Handler> = {
       missingPins: (_args, { signal }) => this.#missingPins(running, signal),
       onLease: async () => await this.embedder?.onLease?.().catch(() => undefined),
-      makeRoom: async (_args, { signal }) => (await this.embedder?.makeRoom?.(signal)) ?? false,
+      makeRoom: async ([isRepeat], { signal }) => (await this.embedder?.makeRoom?.(signal, isRepeat === true)) ?? false,
       mayReveal: async ([cid], { signal }) => (await this.embedder?.mayReveal?.(cid as string, signal)) ?? true
     }
     const running: Running = {

@@ -81,6 +81,7 @@ export function createCore(
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
       folder: config.folder,
       repinGraceMs: repinGraceMs(config),
+      dropHistory: async (signal, isRepeat) => (await features.hooks.dropHistory?.(signal, isRepeat)) ?? false,
       onCollected: () => refreshMetric(config.informer.disk?.metricType ?? '')
     }
   )

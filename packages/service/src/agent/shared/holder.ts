@@ -96,7 +96,8 @@ export function createHolder(
       keptPins: keptPinsOf(pins, connector, calls, () => tracker)
     }),
     onPinsLost: () => tracker.compare(),
-    makeRoom: async (signal) => (await tracker.soft?.release(signal)) ?? false,
+    makeRoom: async (signal, isRepeat) =>
+      (await tracker.soft?.release(signal)) || ((await hooks.dropHistory?.(signal, isRepeat)) ?? false),
     // A storing member may not ask a server about a block.
     mayReveal: async (cid, signal) => storingOf(id) !== undefined || (await pins.mayReveal(cid, { signal })),
     async onLease() {

@@ -51,6 +51,8 @@ export interface HoldersInit {
    * allocated.
    */
   readonly onCollected: () => void
+  /** See `Hooks.dropHistory`. */
+  readonly dropHistory?: (signal: AbortSignal, isRepeat: boolean) => Promise<boolean>
 }
 
 export class Holders {
@@ -146,8 +148,13 @@ export class Holders {
   }
 
   async *#collectHere(call: RepoGcOptions): AsyncGenerator<{ cid: CidString }> {
+    const { connector } = this.#parts
+    const { signal = new AbortController().signal } = call
+    let rounds = 0
     try {
-      yield* this.#parts.connector.repoGc(call)
+      // The embedded node asks for room by itself.
+      do yield* connector.repoGc(call)
+      while (connector.embedded === undefined && (await this.#init.dropHistory?.(signal, rounds++ > 0)))
     } finally {
       this.#init.onCollected()
     }

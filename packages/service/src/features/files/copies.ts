@@ -18,7 +18,7 @@ import { rootsOf, type TreeRoots } from '../../state/trees/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 
-export const MAKE_ROOM = 'To make room, use `files rm` and `files purge`, or `pin rm`'
+export const MAKE_ROOM = 'To make room, use `files rm` or `pin rm`. `quorate-ctl doctor` says what frees the most'
 
 export class MissingCopiesError extends ApiError {
   /** The holders that have no copy. */

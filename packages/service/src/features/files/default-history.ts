@@ -92,7 +92,7 @@ const sizeOf = (entries: readonly { readonly dagBytes: number }[]): number =>
   entries.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
 
 /** Lists the versions and the results of one expiry, oldest first. Results that the tree still has take no room. */
-async function versionsIn(
+export async function versionsIn(
   removed: ThreadEditor,
   files: ThreadEditor,
   expiryMs: number

@@ -6,6 +6,7 @@
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
  * - `save-versions.ts` keeps deleted and overwritten files, and `upkeep.ts` lets them expire.
  * - `default-history.ts` drops the oldest of them when a quota or a disk needs the room.
+ * - `disk-room.ts` decides when the disk of a holder needs it, and `held-history.ts` chooses the versions.
  * - `history.ts` finds the versions of a path, `removed-list.ts` lists them, and `purge.ts` deletes them.
  * - `webdav/` serves the trees over WebDAV. `local-locks.ts` takes its locks, and `lock-check.ts` enforces them.
  * - `published-search.ts` finds the public pins that share blocks with a private tree.
@@ -24,6 +25,7 @@ import { publishedCalls, treeMethods, treeReads, treeWrites } from './calls.ts'
 import { broughtBy } from './change.ts'
 import { awaitMinimum, leaseVersion } from './copies.ts'
 import { type Retention, retentionOf } from './default-history.ts'
+import { DiskRoom } from './disk-room.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
@@ -76,15 +78,16 @@ export const files = {
     // The search has its own survey, so that it does not take the turns of new pins.
     const survey = new VisibilitySurvey({ ...peer, slackMs: () => server.consensus.slackMs() })
     const searches = new PublishedSearches({ ...peer, ...server, survey })
+    const common = onEveryPeer(peer, link, searches, () => {
+      link.answer()
+      answer(publishedCalls, searches, server.checks)
+    })
     return {
-      ...onEveryPeer(peer, link, searches, () => {
-        link.answer()
-        answer(publishedCalls, searches, server.checks)
-      }),
+      ...common,
       workers: [upkeep],
       async stop() {
         stopWatching()
-        await Promise.all([queue.stop(), searches.stop()])
+        await Promise.all([queue.stop(), searches.stop(), common.stop?.()])
       }
     }
   },
@@ -147,9 +150,13 @@ function onEveryPeer(
 ): FeatureParts<Api> {
   const parts = { ...peer, link }
   const rollbacks = new Rollbacks(parts)
+  const room = new DiskRoom(parts)
   return {
+    hooks: { dropHistory: (signal, isRepeat) => room.make(signal, isRepeat) },
+    stop: () => room.stop(),
     start() {
       register()
+      room.start()
       rollbacks.answer()
       answerStore(peer)
     },

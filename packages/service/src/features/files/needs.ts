@@ -21,6 +21,9 @@ export type Peer = Pick<
   | 'denyList'
   | 'denyFiles'
   | 'refuseIfReadOnly'
+  | 'onlyStores'
+  | 'refreshMetric'
+  | 'loggerFor'
 >
 export type Server = Pick<
   ServerParts,

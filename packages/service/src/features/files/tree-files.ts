@@ -101,9 +101,21 @@ export class TreeFiles implements FilesApi {
 
   /** Takes a change to the leader, and returns its result. */
   async send(change: Change, call: AbortOptions): Promise<Changed> {
-    const { link } = this.#parts
     this.#parts.refuseIfReadOnly()
-    const { revision: since } = await link.read(this.#tree, false, call)
+    const { revision, outerRoot } = await this.#parts.link.read(this.#tree, false, call)
+    try {
+      return await this.#sendOnce(change, revision, call)
+    } catch (error) {
+      if (errorCode(error) !== 'disk-full' || outerRoot === undefined) throw error
+      // The change that drops history for this one may have waited behind it. An empty change waits for that.
+      const after = await this.#sendOnce({ isRewrite: true }, revision, call).catch(() => undefined)
+      if (after === undefined || after.revision === revision) throw error
+      return await this.#sendOnce(change, after.revision, call)
+    }
+  }
+
+  async #sendOnce(change: Change, since: number, call: AbortOptions): Promise<Changed> {
+    const { link } = this.#parts
     const text = encodeChange({ ...change, ...this.#rights })
     const request = { id: randomUUID(), since, isRepeat: false, tree: this.#tree, change: text }
     return resultOf(await link.change(request, call))

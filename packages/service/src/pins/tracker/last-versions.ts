@@ -132,7 +132,16 @@ export class LastVersions {
     const beganMs = clock.elapsed()
     if (known !== undefined && beganMs < known.untilMs) return known.bytes
     const { repoSizeBytes, storageMaxBytes } = await connector.repoStat({ signal })
-    let bytes = storageMaxBytes - repoSizeBytes
+    const bytes = storageMaxBytes - repoSizeBytes + (await this.storedBytes(lineage, latest, signal))
+    const untilMs = clock.elapsed() + Math.max(LEAST_REUSE_MS, REUSE_FACTOR * (clock.elapsed() - beganMs))
+    if (this.#full.has(lineage)) this.#full.set(lineage, { bytes, untilMs })
+    return bytes
+  }
+
+  /** Returns what this peer stores of the current version of a tree and of its last complete one, by reading it all. */
+  async storedBytes(lineage: string, latest: CidString, signal: AbortSignal): Promise<number> {
+    const { connector } = this.#parts
+    let bytes = 0
     const read = async (cid: CID) => inlineBytes(cid) ?? (await localBlock(connector, cid.toString(), { signal }))
     const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
       const block = await read(cid)
@@ -141,9 +150,8 @@ export class LastVersions {
     }
     const reread = async (cid: CID) => (await read(cid)) ?? Promise.reject(new Error(`block ${cid} is gone`))
     const seen = new NodeSet()
-    for (const root of [older.cid, latest]) await walkDag({ root: parseCid(root), seen, visit, reread, signal })
-    const untilMs = clock.elapsed() + Math.max(LEAST_REUSE_MS, REUSE_FACTOR * (clock.elapsed() - beganMs))
-    if (this.#full.has(lineage)) this.#full.set(lineage, { bytes, untilMs })
+    for (const root of new Set([this.#byLineage.get(lineage)?.cid ?? latest, latest]))
+      await walkDag({ root: parseCid(root), seen, visit, reread, signal })
     return bytes
   }
 
