@@ -1,6 +1,7 @@
 /** Finds out what takes the space of the peers that are almost full, for the advice of `full-disks.ts`. */
 
 import type { PeerMetric, QuorateClient } from '@quorate/client'
+import { treeMark } from '@quorate/client/api'
 
 const LOW_SPACE = 0.1
 
@@ -57,12 +58,19 @@ export async function findDiskUse(client: QuorateClient, peers: readonly string[
 
 async function sumPins(client: QuorateClient, peers: readonly string[], options: { signal: AbortSignal }) {
   const sums = new Map(peers.map((peer) => [peer, 0]))
+  /** The larger root of each tree contains the other one. The mark of a root ends with a hash of the owner's name. */
+  const treeBytes = new Map<string, number>()
   for await (const { pin, bytes } of client.sizes.list(options)) {
     if (pin.type === 'meta-pin') continue
     for (const [peer, sum] of sums) {
       if (pin.allocations.length > 0 && !pin.allocations.includes(peer)) continue
+      const tree = /^(?:files|outer)(.*)/.exec(pin.metadata[treeMark] ?? '')?.[1]
+      const counted = tree === undefined ? 0 : (treeBytes.get(peer + tree) ?? 0)
       if (bytes === undefined) sums.delete(peer)
-      else sums.set(peer, sum + bytes)
+      else if (bytes > counted) {
+        sums.set(peer, sum + bytes - counted)
+        if (tree !== undefined) treeBytes.set(peer + tree, bytes)
+      }
     }
   }
   return Object.fromEntries(sums)

@@ -138,7 +138,7 @@ export class DiskRoom {
         (times.get(lineage) ?? 0) <= timestampMs && (await connector.pinLsCid(top, { signal })) !== 'recursive'
       const answers = await Array.fromAsync(lagging, isBehind)
       lagging = lagging.filter((_tree, at) => answers[at])
-      for (const one of lagging) if ((await tracker.status(one.top, { signal })).isFull) failed.add(one)
+      for (const one of lagging) if (await tracker.lacksRoom(one.top)) failed.add(one)
       return lagging.every((one) => failed.has(one))
     })
     // A tree counts with the size of its current version, even if this peer has only an older one, or only a part.
@@ -179,7 +179,7 @@ export class DiskRoom {
         if (connector.embedded === undefined) await this.#fitIntoKubo(storageMaxBytes, signal)
         else if ((await this.#survey(signal)).bytes > 0) await this.#collect(signal)
         // The survey of a tree that does not fit reads all of it.
-        else last.untilMs += 10 * (performance.now() - beganMs)
+        else last.untilMs += 10 * Math.max(0, performance.now() - beganMs - SETTLE_MS)
       } catch (error) {
         this.#noteFailure(error)
       }

@@ -2,6 +2,7 @@
 
 import { each, pauseOrThrow } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
+import { TreeEditError } from '@quorate/ipfs'
 import { editInThread, type ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/rules'
 import { holdersOf } from '../../pins/holders.ts'
@@ -111,10 +112,10 @@ async function oldestVersions(parts: HolderParts, trees: readonly HeldTree[], si
       for (const expiryMs of new Set((await timesIn(removed, '/')).filter(isSoft).map(Math.floor))) {
         if (expiryMs > firstExpiryMs) return
         const found = await Array.fromAsync(
-          // A bucket that cannot be listed gives way as a whole.
+          // A bucket that is malformed or too large to list gives way as a whole.
           await versionsIn(removed, files, expiryMs).then(
             ({ versions }) => versions.slice(0, MAX_VERSIONS),
-            () => [{ place: `/${expiryMs}`, atMs: 0 }]
+            (error) => (error instanceof TreeEditError ? [{ place: `/${expiryMs}`, atMs: 0 }] : Promise.reject(error))
           ),
           async (one) => ({ ...one, of, dagBytes: (await removed.linkAt(one.place))?.dagBytes ?? 0 })
         )

@@ -399,6 +399,11 @@ export class LocalPinTracker implements PinTracker {
     return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0, ...(isFull && { isFull }) }
   }
 
+  /** Whether the last attempt to pin a CID has failed because the IPFS node has no room. */
+  async lacksRoom(cid: CidString): Promise<boolean> {
+    return (await this.#started().store.get(idOf(cid)))?.isFull === true
+  }
+
   async *statusPages(
     filter: ReadonlySet<TrackerStatus> | undefined,
     options: PageOptions = {}
