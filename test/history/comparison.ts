@@ -3,7 +3,17 @@
 import type { TreeRollback } from '@quorate/client'
 import { historyLimits } from '../../packages/service/src/features/files/history-limits.ts'
 import { Random } from '../nemesis/random.ts'
-import { Broken, checkList, checkPurge, checkRollback, demand, type Older, type Row, sourceOf } from './demands.ts'
+import {
+  Broken,
+  checkGivingWay,
+  checkList,
+  checkPurge,
+  checkRollback,
+  demand,
+  type Older,
+  type Row,
+  sourceOf
+} from './demands.ts'
 import {
   at,
   copyOf,
@@ -22,9 +32,13 @@ import { Product } from './product.ts'
 import { inside, nameOf, Reference, type Saved } from './reference.ts'
 import type { Step } from './steps.ts'
 
+const DEFAULT_KEEP_MS = 30 * 86_400_000
 const DEFAULT_LIMITS = structuredClone(historyLimits)
 
-/** Lowers about half of the limits so far that a few files reach them. */
+/**
+ * Lowers about half of the limits so far that a few files reach them. Add a limit at the end and draw no number for it,
+ * so that the seeds in scripts keep their meaning.
+ */
 function lowLimits(seed: number): Partial<typeof historyLimits> {
   const random = new Random(seed)
   const limits = {
@@ -37,7 +51,8 @@ function lowLimits(seed: number): Partial<typeof historyLimits> {
     purgedEntries: 2 + random.below(8),
     namedPlaces: 1,
     repeatedEntries: random.below(4),
-    leftOutBytes: { files: random.below(500), removed: random.below(1000) }
+    leftOutBytes: { files: random.below(500), removed: random.below(1000) },
+    sortedVersions: 1 + (seed % 3)
   }
   return Object.fromEntries(Object.entries(limits).filter(() => random.below(2) === 0))
 }
@@ -67,8 +82,12 @@ export class Comparison {
         Object.assign(historyLimits, this.#isLow ? lowLimits(Number(path)) : {})
         return true
       case 'keep':
-        product.keepMs = reference.keepMs = Number(path)
+        reference.isDefault = path === 'default'
+        product.keepMs = reference.isDefault ? undefined : Number(path)
+        reference.keepMs = product.keepMs ?? DEFAULT_KEEP_MS
         return true
+      case 'free':
+        return await this.#giveWay(Number(path))
       case 'wait':
         reference.nowMs += Number(path)
         return await this.#expire()
@@ -170,6 +189,18 @@ export class Comparison {
   async #expire(): Promise<true> {
     await this.product.expire()
     this.reference.expire()
+    return true
+  }
+
+  async #giveWay(bytes: number): Promise<true> {
+    const { product, reference } = this
+    const placeOf = (saved: Saved): string => `${nameOf(saved)} ${saved.untilMs}`
+    const sizes = () => new Map(product.past().map((saved) => [placeOf(saved), saved.bytes]))
+    const before = sizes()
+    await product.send({ freeBytes: bytes, isRewrite: true })
+    const left = sizes()
+    const gone = reference.giveWay((saved) => !left.has(placeOf(saved)))
+    checkGivingWay(reference, gone, bytes, (saved) => before.get(placeOf(saved))!, historyLimits.sortedVersions)
     return true
   }
 

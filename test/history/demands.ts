@@ -1,4 +1,7 @@
-/** What the answers of `files removed`, `files purge` and `files rollback` must say about a state of the reference. */
+/**
+ * What the answers of `files removed`, `files purge` and `files rollback` must say about a state of the reference,
+ * and which versions may give way.
+ */
 
 import type { PurgedFiles, TreeRollback } from '@quorate/client'
 import { at, type File, filesOf, isFolder, isSame, isWithin, lacks, type Node, relative, textOf } from './nodes.ts'
@@ -85,6 +88,43 @@ export function checkPurge(
     const isTrue = nodes.some(isFolder) || staying[where].filter(isPurged).some(([inner]) => isWithin(inner, path))
     demand(isTrue || where === 'share', 'false-copy', () => `the ${where} has no purged content at ${path}`)
   }
+}
+
+/**
+ * Judges the versions that have given way for `bytes`. Call it with the state afterwards.
+ *
+ * @param sortedVersions - in a bucket with more entries than this, any order is allowed
+ */
+export function checkGivingWay(
+  { tree, past }: Reference,
+  gone: readonly Saved[],
+  bytes: number,
+  sizeOf: (saved: Saved) => number,
+  sortedVersions: number
+): void {
+  const left = past.filter(({ isSoft }) => isSoft)
+  const sum = (list: readonly Saved[]): number => list.reduce((total, saved) => total + sizeOf(saved), 0)
+  demand(sum(gone) >= bytes || left.length === 0, 'frees-too-little', () => `${sum(gone)} of ${bytes} bytes`)
+
+  /** The result of a sync that the tree still has takes no room, so it goes last. */
+  const isPresent = ({ isResult, path, node }: Saved): boolean => isResult && isSame(node, at(tree, path))
+  const isSorted = ({ untilMs }: Saved): boolean =>
+    [...gone, ...left].filter((one) => one.untilMs === untilMs).length <= sortedVersions
+  const isOlder = (a: Saved, b: Saved): boolean => {
+    if (isPresent(a) || isPresent(b)) return !isPresent(a)
+    if (a.untilMs === b.untilMs) return isSorted(a) && a.atMs + Number(a.isResult) < b.atMs + Number(b.isResult)
+    // A result is as old as its bucket, because it moves on for as long as the tree has it.
+    return a.isResult || b.isResult ? a.untilMs < b.untilMs : a.atMs < b.atMs
+  }
+  for (const saved of gone) {
+    const older = left.find((one) => isOlder(one, saved))
+    demand(older === undefined, 'not-oldest-first', () => `${nameOf(saved)} has gone before ${nameOf(older!)}`)
+  }
+
+  const removed = gone.filter((saved) => !isPresent(saved))
+  const newest = gone.filter((saved) => !gone.some((one) => isOlder(saved, one)))
+  const withoutLast = sum(removed) - Math.max(0, ...newest.filter((saved) => !isPresent(saved)).map(sizeOf))
+  demand(withoutLast < bytes, 'frees-too-much', () => `[${gone.map(nameOf)}] have gone for ${bytes} bytes`)
 }
 
 /** The version of a holder that was stopped, without the files that were erased since. */

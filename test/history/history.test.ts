@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { historyLimits } from '../../packages/service/src/features/files/history-limits.ts'
 import { Comparison, compare } from './comparison.ts'
 import { textOf } from './nodes.ts'
 import { drawSteps } from './steps.ts'
@@ -16,7 +17,7 @@ it('does what the reference does in 150 sequences', async () => {
     assert.equal(failure?.message, undefined, `npm run test:history -- --seed ${seed} --minutes 0`)
     for (const step of steps) kinds.add(step.split(' ')[0]!)
   }
-  assert.equal(kinds.size, 17, `only these steps have applied: ${[...kinds]}`)
+  assert.equal(kinds.size, 18, `only these steps have applied: ${[...kinds]}`)
 })
 
 /** Runs a script beside the reference, and returns what a user would see afterwards. */
@@ -35,6 +36,7 @@ async function after(script: string) {
     rows: rows.sort(),
     leftOut,
     doubtful,
+    isUnrecorded: plan?.isUnrecorded,
     purged
   }
 }
@@ -96,6 +98,19 @@ describe('a rollback', () => {
       saved.filter((entry) => entry.startsWith('/a ')),
       ['/a {a: {g: "y"}}']
     )
+  })
+
+  it('asks about a dropped result that shares files with a purged folder too large to record', async () => {
+    const syncs = 'write /ab x; sync /a /a/a=z /b/a=(0); sync /a /a=- /ab/ab=y /ab=y'
+    const { saved, doubtful } = await after(`limits 542; ${syncs}; stop; keep 0; rm /a; purge /; rollback drop`)
+    assert.deepEqual([saved, doubtful], [[], ['/a']])
+  })
+
+  it('warns if a version that has given way may have a file of such a folder', async () => {
+    const steps = 'keep default; write /d/a x; rm /d/a; write /d/a x; write /d/b z; rm /d; write /k w'
+    const script = `limits 542; ${steps}; stop; free 1; purge /d; mkdir /m; rollback keep`
+    const { saved, isUnrecorded } = await after(script)
+    assert.deepEqual([saved, isUnrecorded], [['/d/a "x"'], true])
   })
 
   it('keeps the other files of a saved folder from which one was purged', async () => {
@@ -214,6 +229,33 @@ describe('a purge', () => {
       purged?.elsewhere?.map(({ where, path }) => `${where} ${path}`),
       ['tree /b', 'share /d/a']
     )
+  })
+})
+
+describe('the default history', () => {
+  const cases: Record<string, [script: string, saved: string[]]> = {
+    'gives way oldest first, whatever the names': ['write /b x; write /a y; rm /b; rm /a; free 1', ['/a "y"']],
+    'gives way across its buckets': [
+      'write /b x; rm /b; wait 400000000; write /a y; rm /a; write /a z; rm /a; free 2',
+      ['/a "z"']
+    ],
+    'gives way, and an older firm version stays': [
+      `${KEEP}; write /a x; rm /a; keep default; write /a y; rm /a; free 99`,
+      ['/a "x"']
+    ],
+    'is firm if an admin has set the same period': ['keep 2592000000; write /a x; rm /a; free 99', ['/a "x"']],
+    'gives way after an admin has set a period': [`write /a x; rm /a; ${KEEP}; write /b y; rm /b; free 99`, ['/b "y"']],
+    'keeps the result of a sync that the tree still has': ['sync /d /a=x; write /b y; rm /b; free 1', ['/d {a: "x"}']],
+    'lasts 30 days': ['write /a x; rm /a; wait 2591999000', ['/a "x"']],
+    'expires within 34 days': ['write /a x; rm /a; wait 2937600000', []]
+  }
+  for (const [name, [script, saved]] of Object.entries(cases))
+    it(name, async () => assert.deepEqual((await after(`keep default; ${script}`)).saved, saved))
+
+  it('gives way only as far as needed in a bucket that is too large to sort', async (t) => {
+    t.mock.property(historyLimits, 'sortedVersions', 1)
+    const { rows } = await after('keep default; write /a x; write /b y; write /c z; rm /a; rm /b; rm /c; free 2')
+    assert.deepEqual(rows, ['/c'])
   })
 })
 

@@ -9,6 +9,7 @@ import { builtInBytes, parseCid } from '@quorate/ipfs/dag'
 import { block } from '../../packages/ipfs/test/blocks.ts'
 import { decodePlain, type PlainNode, plainFolder } from '../../packages/ipfs/test/plain-unixfs.ts'
 import { type Change, decodeChange, refusalFor } from '../../packages/service/src/features/files/change.ts'
+import { type Retention, retentionOf } from '../../packages/service/src/features/files/default-history.ts'
 import { openDraft } from '../../packages/service/src/features/files/draft.ts'
 import { withPurged } from '../../packages/service/src/features/files/purged-files.ts'
 import { Rollbacks } from '../../packages/service/src/features/files/rollback.ts'
@@ -32,7 +33,8 @@ export class Product {
   current: Version = { root: EMPTY_FOLDER, timestampMs: 0 }
   /** The last complete version of a holder that is stopped. */
   older: Version | undefined
-  keepMs = 0
+  /** The tree's own retention period. */
+  keepMs: number | undefined = 0
   readCount = 0
   purged: Uint8Array | undefined
   readonly blocks = new Map<string, Uint8Array>()
@@ -71,9 +73,13 @@ export class Product {
     this.files = new TreeFiles(this.parts, '')
   }
 
+  get #retention(): Retention {
+    return retentionOf({ keepMs: this.keepMs } as never, 0, true)
+  }
+
   get #record() {
     const { root, outer: outerRoot } = this.current
-    return { tree: '', root, outerRoot, revision: this.#revision, keepMs: this.keepMs }
+    return { tree: '', root, outerRoot, revision: this.#revision, ...this.#retention }
   }
 
   *#lastVersions() {
@@ -84,7 +90,7 @@ export class Product {
 
   async #commit(change: Change) {
     const stored = { id: '', current: this.current } as never
-    using draft = await openDraft({ ...this.parts, keepMs: this.keepMs }, stored, signal)
+    using draft = await openDraft({ ...this.parts, ...this.#retention }, stored, signal)
     const batch = { lost: [] }
     const isCommitted = await draft.apply(change, batch)
     if (isCommitted) {
@@ -223,8 +229,14 @@ export class Product {
     return this.#nodes.get(cid)!
   }
 
+  /** The size of a DAG, in which a block counts once for each link to it. */
+  #sizeOf(cid: string): number {
+    const { length } = this.blocks.get(cid) ?? builtInBytes(parseCid(cid))!
+    return this.#decode(cid).links.reduce((sum, link) => sum + this.#sizeOf(link.cid), length)
+  }
+
   /** Decodes the folder of removed files. */
-  past(): Saved[] {
+  past(): (Saved & { readonly bytes: number })[] {
     return this.#linksAt('/removed').flatMap((bucket) =>
       this.#decode(bucket.cid).links.flatMap((folder) =>
         this.#decode(folder.cid).links.map(({ name, cid }) => ({
@@ -232,7 +244,8 @@ export class Product {
           path: decodeURIComponent(folder.name),
           atMs: Number(name),
           untilMs: Math.floor(Number(bucket.name)),
-          node: this.nodeOf(cid)
+          node: this.nodeOf(cid),
+          bytes: this.#sizeOf(cid)
         }))
       )
     )

@@ -26,6 +26,8 @@ export interface Saved {
   readonly path: string
   readonly atMs: number
   readonly untilMs: number
+  /** Set by the reference if it was saved under the default period, and so may give way. */
+  readonly isSoft?: boolean
   readonly node: Node
 }
 
@@ -67,6 +69,8 @@ export class Reference {
   readonly purges: Purge[] = []
   nowMs = 1_800_000_000_000
   keepMs = 0
+  /** Whether the period is the default one. Every other period is a firm promise. */
+  isDefault = false
   #renames: Rename[] = []
   readonly #limits: { readonly newestVersions: number; readonly judgedFiles: number }
 
@@ -74,10 +78,14 @@ export class Reference {
     this.#limits = limits
   }
 
-  /** What is saved now is kept for the retention period, and until the end of that eighth of the period. */
-  get #untilMs(): number {
+  /**
+   * What is saved now is kept for the retention period, and until the end of that eighth of the period. The default
+   * history lasts a millisecond longer, so it never shares a bucket with firm versions.
+   */
+  get #promise(): Pick<Saved, 'untilMs' | 'isSoft'> {
     const stepMs = Math.max(1000, Math.ceil(this.keepMs / 8))
-    return Math.ceil((this.nowMs + this.keepMs) / stepMs) * stepMs
+    const endMs = Math.ceil((this.nowMs + this.keepMs) / stepMs) * stepMs
+    return { untilMs: endMs + Number(this.isDefault), isSoft: this.isDefault }
   }
 
   /** Oldest first. */
@@ -90,7 +98,7 @@ export class Reference {
   }
 
   #renew(result: Saved): void {
-    this.past = this.past.map((one) => (one === result ? { ...one, untilMs: this.#untilMs } : one))
+    this.past = this.past.map((one) => (one === result ? { ...one, ...this.#promise } : one))
   }
 
   /** A move takes the versions along, and copies those that the saved folders above the old path have. */
@@ -128,7 +136,7 @@ export class Reference {
       for (const saved of moved.flatMap((one) => this.#at(one) ?? [])) this.#relocate(saved, from)
       if (deleted === undefined) continue
       this.#drop(deleted)
-      this.#insert({ ...deleted, path: from, atMs: this.nowMs, untilMs: this.#untilMs }, 1, true)
+      this.#insert({ ...deleted, path: from, atMs: this.nowMs, ...this.#promise }, 1, true)
       this.#limitVersions(from)
     }
   }
@@ -166,10 +174,10 @@ export class Reference {
     const latest = this.#of(path, true).at(-1)
     if (isSync && !isSame(latest?.node, node)) {
       if (isReplaced && isSame(latest?.node, old)) this.#renew(latest!)
-      this.past.push({ isResult: true, path, atMs: this.nowMs, untilMs: this.#untilMs, node: at(this.tree, path)! })
+      this.past.push({ isResult: true, path, atMs: this.nowMs, ...this.#promise, node: at(this.tree, path)! })
     }
     if (!isReplaced || isSame(old, new Map())) return
-    this.past.push({ isResult: false, path, atMs: this.nowMs, untilMs: this.#untilMs, node: old })
+    this.past.push({ isResult: false, path, atMs: this.nowMs, ...this.#promise, node: old })
     this.#limitVersions(path)
   }
 
@@ -185,7 +193,8 @@ export class Reference {
   /** A version goes if every file that would be lost with it has a first version and enough newer ones. */
   #limitVersions(path: string): void {
     const { newestVersions, judgedFiles } = this.#limits
-    const inBucket = (isResult: boolean) => this.#of(path, isResult).filter(({ untilMs }) => untilMs === this.#untilMs)
+    const inBucket = (isResult: boolean) =>
+      this.#of(path, isResult).filter(({ untilMs }) => untilMs === this.#promise.untilMs)
     const recent = inBucket(false).slice(-newestVersions - 2)
     if (recent.length < newestVersions + 2) return
     const [surplus, next] = [recent[1]!, recent[2]!]
@@ -209,6 +218,13 @@ export class Reference {
       if (isCurrent && this.keepMs > 0) this.#renew(saved)
       else this.#drop(saved)
     }
+  }
+
+  /** Takes out what has given way, and returns it. A firm version never does. `checkGivingWay` judges the choice. */
+  giveWay(isGone: (saved: Saved) => boolean): Saved[] {
+    const gone = this.past.filter((saved) => saved.isSoft && isGone(saved))
+    for (const saved of gone) this.#drop(saved)
+    return gone
   }
 
   /** Returns the newest saved entry that has something else than the tree at a path. */

@@ -29,6 +29,7 @@ export function drawSteps(seed: number): Step[] {
   const content = (): string => (random.next() < freshShare / 2 ? `(${fresh++})` : random.pick(CONTENTS))
   const folders = [random.pick(['/', '/a', '/a', '/a']), pathOf(1 + random.below(2))]
   const change = (): string => `${pathOf(random.pick([1, 1, 2]))}=${random.below(4) === 0 ? '-' : content()}`
+  const isDefault = random.below(3) > 0
   const kinds: Record<string, () => string> = {
     write: () => `${random.pick([path, path, existing])()} ${content()}`,
     append: existing,
@@ -43,19 +44,29 @@ export function drawSteps(seed: number): Step[] {
     purge: top,
     erase: () => random.pick(CONTENTS.slice(0, -1)),
     share: existing,
-    keep: () => String(random.pick([0, 0, 1, 8, 8, 80]) * HOUR_MS),
-    wait: () => String(random.pick([0.5, 2, 7, 20]) * HOUR_MS)
+    keep: () => (random.below(3) === 0 ? 'default' : String(random.pick([0, 0, 1, 8, 8, 80, 720]) * HOUR_MS)),
+    wait: () => String(random.pick(isDefault ? [2, 20, 100, 100, 400, 700] : [0.5, 2, 7, 20]) * HOUR_MS),
+    // A file has one to a few bytes, and a folder about 50 for each entry.
+    free: () => String(1 + random.below(random.pick([3, 3, 100, 600])))
   }
-  const weights = { write: 3, sync: 4, rm: 3, purge: 3, mv: 3, cp: 2, append: 2, restore: 2, undo: 2 } as Record<
-    string,
-    number
-  >
+  const weights: Record<string, number> = {
+    write: 3,
+    sync: 4,
+    rm: 3,
+    purge: 3,
+    mv: 3,
+    cp: 2,
+    append: 2,
+    restore: 2,
+    undo: 2,
+    free: 2
+  }
   const chosen = Object.keys(kinds).filter((kind) => random.below(5) < (kind in weights ? 4 : 2))
   const pool = ['write', ...chosen.flatMap((kind) => Array<string>(weights[kind] ?? 1).fill(kind))]
   const stepOf = (kind = random.pick(pool)): Step => `${kind} ${kinds[kind]!()}`.trim()
   const some = (most: number): Step[] => Array.from({ length: 1 + random.below(most) }, () => stepOf())
-  const steps = [`limits ${random.below(3) === 0 ? random.below(1000) : 'default'}`, `keep ${8 * HOUR_MS}`]
-  steps.push(stepOf(random.pick(['sync', 'write'])), stepOf('write'))
+  const steps = [`limits ${random.below(3) === 0 ? random.below(1000) : 'default'}`]
+  steps.push(`keep ${isDefault ? 'default' : 8 * HOUR_MS}`, stepOf(random.pick(['sync', 'write'])), stepOf('write'))
   for (let rounds = 1 + random.below(2); rounds > 0; rounds--)
     steps.push(
       ...some(8),

@@ -44,8 +44,8 @@ export async function purgedSince(
   purged: PurgedFiles,
   hasExpired: (untilMs: number) => boolean
 ): Promise<Judgement> {
-  const judge = new Judge(folders, purged)
   const timeMs = older.timestampMs + 1
+  const judge = new Judge(folders, purged, timeMs)
   const findings: Finding[] = []
   let isUnrecorded = purged.forgottenMs >= timeMs
   // The first pass learns which content comes back.
@@ -65,6 +65,8 @@ export async function purgedSince(
     const found = await judge.walkSaved(saved)
     if (found === undefined)
       return { findings: [...findings, { path: '/', isRemoved: true, reason: 'doubtful' }], isUnrecorded }
+    // The purge has not seen an entry that had left the past by then, and the entry may have the same files anywhere.
+    isUnrecorded ||= found[0]?.path !== saved.path && !hasExpired(saved.untilMs) && judge.mayHaveUnlisted(saved)
     for (const { path, reason } of found)
       if (reason === 'purged' || saved.isResult || !hasExpired(saved.untilMs))
         ofPast.push({ path: placeIn(saved, path), isRemoved: true, reason })
@@ -80,6 +82,8 @@ class Judge {
   readonly #byMark: ReadonlyMap<number, readonly PurgedEntry[]>
   /** The entries of unlisted folders that the version has as they were purged. No other file was moved into them. */
   readonly #explained = new Set<PurgedEntry>()
+  /** The entries of the unlisted folders that were purged after the version was made. */
+  readonly #unlistedSince: readonly PurgedEntry[]
   /** The marks `copy` of the content that comes back, as far as the list has them. */
   readonly #returning = new Set<number>()
   /** The first path of each folder, and the result of judging it there if that had no findings. */
@@ -87,12 +91,15 @@ class Judge {
   #repeats = 0
   #roomBytes = 0
 
-  constructor(folders: Folders, { forgottenMs, entries }: PurgedFiles) {
+  constructor(folders: Folders, { forgottenMs, entries }: PurgedFiles, sinceMs: number) {
     this.#folders = folders
     this.#forgottenMs = forgottenMs
     this.#newestMs = Math.max(0, ...entries.map(([, , timeMs]) => timeMs))
     this.#byKey = Map.groupBy(entries, ([key]) => key)
     this.#byMark = Map.groupBy(entries, ([, mark]) => mark)
+    // An unlisted folder has the time of its removal. Its entry `cut` has the same mark, and the time of the purge.
+    const isSince = ([, mark]: PurgedEntry): boolean => this.#byMark.get(mark)!.some((entry) => entry[2] >= sinceMs)
+    this.#unlistedSince = this.#withKey(keys.unlisted, 0).filter(isSince)
   }
 
   /** Begins a pass, whose findings may take this many bytes. */
@@ -107,6 +114,17 @@ class Judge {
     return this.#withKey(keys.unlisted, timeMs).some((entry) => !this.#explained.has(entry))
   }
 
+  /** Whether a saved entry is old enough to have files of a folder that was purged since, without entries for them. */
+  mayHaveUnlisted({ removedAtMs }: Saved): boolean {
+    return this.#unlistedSince.some((entry) => entry[2] >= removedAtMs)
+  }
+
+  /** Whether such a folder was at this path, at this time or later. */
+  #wasUnlistedAt(path: string, timeMs: number): boolean {
+    const cuts = this.#withKey(keys.cut(path), timeMs)
+    return cuts.some(([, mark]) => this.#unlistedSince.some((entry) => entry[1] === mark && entry[2] >= timeMs))
+  }
+
   /** Returns undefined if a limit is reached. */
   async walk(path: string, cid: Packed, timeMs: number, isLive: boolean): Promise<Visited['findings'] | undefined> {
     if (timeMs > this.#newestMs) return []
@@ -119,13 +137,14 @@ class Judge {
   }
 
   async walkSaved(saved: Saved): Promise<Visited['findings'] | undefined> {
-    const { path, packed, timeMs, isResult } = saved
+    const { path, packed, timeMs, removedAtMs, isResult } = saved
     const marks = this.#withKey(keys.version(saved), 0).map(([, mark]) => mark)
     const isPurged = marks.includes(versionMarks[isResult ? 'result' : 'version'])
     const inner = isPurged ? [] : await this.walk(path, packed, timeMs, false)
     if (inner === undefined) return undefined
     const isCertain = inner.filter(({ reason }) => reason === 'purged')
-    const isDoubtful = (marks.includes(versionMarks.unsure) || timeMs <= this.#forgottenMs) && inner[0]?.path !== path
+    const isDoubtful =
+      (marks.includes(versionMarks.unsure) || removedAtMs <= this.#forgottenMs) && inner[0]?.path !== path
     const own = { path, reason: isPurged ? 'purged' : 'doubtful' } as const
     const findings = isPurged || isDoubtful ? [own, ...isCertain] : inner
     // A place is longer than its path.
@@ -144,7 +163,8 @@ class Judge {
     if (isRepeat && ++this.#repeats > historyLimits.repeatedEntries) throw OVERFLOW
     const marks = marksOf(cid)
     // The result of a sync is a millisecond later than the version that it has replaced, and shares files with it.
-    const exact = this.#withKey(keys.removal(path), isLive ? timeMs : timeMs - 1).filter(
+    const sharedMs = isLive ? timeMs : timeMs - 1
+    const exact = this.#withKey(keys.removal(path), sharedMs).filter(
       ([, mark]) => mark === marks.last || mark === marks.copy || mark === marks.unsure
     )
     const isCut = this.#withKey(keys.cut(path), timeMs).some(([, mark]) => mark === marks.cut)
@@ -155,7 +175,10 @@ class Judge {
     if ((isCut && !isLive) || exact.some(([, mark]) => mark === marks.last || (mark === marks.copy && mayDropCopy)))
       return this.#found(path, 'purged')
 
-    const isSuspect = this.#withKey(keys.removal(path), timeMs).length > 0 || this.#mayHaveMoved(cid, marks, timeMs)
+    const isSuspect =
+      this.#withKey(keys.removal(path), timeMs).length > 0 ||
+      this.#mayHaveMoved(cid, marks, timeMs) ||
+      (!isLive && this.#wasUnlistedAt(path, sharedMs))
     const inner = await this.#visitEntries(path, cid, timeMs, isLive, isRepeat || (first?.path ?? path) !== path)
     const certain = inner.findings.filter(({ reason }) => reason === 'purged')
     if (isCut && !inner.isOpen && certain.length === inner.findings.length) return this.#found(path, 'purged')
