@@ -16,7 +16,7 @@ import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
 import { judgeAsStranger } from './strangers.ts'
 import { endTakedown } from './takedown.ts'
-import { checkTrees, emptyTrees } from './trees.ts'
+import { awaitGivingWay, checkTrees, emptyTrees } from './trees.ts'
 import { checkClaims, checkTrash, checkWholeTrees } from './views.ts'
 import { demand, Violation, type World } from './world.ts'
 
@@ -40,6 +40,7 @@ export async function judge(world: World): Promise<void> {
     })
   await cluster.client().repoGc()
   await endTakedown(world)
+  await awaitGivingWay(world)
   await settleReplacements(world)
   await world.eventually(async () => {
     const copiesOf = await readCopies(world, world.blocks, true)

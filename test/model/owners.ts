@@ -20,11 +20,11 @@ export interface SavedOwner {
 export function usageOf({ entries, trees }: World, owner: string): { pins: number; least: number; most: number } {
   const held = entries.flatMap(({ holdings }) => holdings.get(owner) ?? [])
   const sum = (of: (holding: Holding) => number): number => held.reduce((total, holding) => total + of(holding), 0)
-  const ofTree = trees.get(owner)?.bytes ?? 0
+  const ofTree = trees.get(owner)?.counted ?? { least: 0, most: 0 }
   return {
     pins: sum(({ pins }) => pins),
-    least: sum(({ counted }) => counted.least) + ofTree,
-    most: sum(({ counted }) => counted.most) + (ofTree && ofTree + EMPTY_FOLDER_BYTES)
+    least: sum(({ counted }) => counted.least) + ofTree.least,
+    most: sum(({ counted }) => counted.most) + (ofTree.most && ofTree.most + EMPTY_FOLDER_BYTES)
   }
 }
 

@@ -20,6 +20,7 @@ import { settleReplacements } from './replacements.ts'
 import { formatStep, type Script, type Step } from './script.ts'
 import { askAsStranger, checkWithdrawn } from './strangers.ts'
 import { DURING_TAKEDOWN, endTakedown } from './takedown.ts'
+import { awaitGivingWay } from './trees.ts'
 import { demandNow, Undecided, Violation, World } from './world.ts'
 
 export interface Result {
@@ -87,6 +88,7 @@ export class Runner {
         else {
           this.#trace(formatStep(step))
           demandChecks(cluster)
+          await timed('(histories)', () => awaitGivingWay(world))
           await timed('(replacements)', () => settleReplacements(world))
           const pins = await timed('(claims)', () => judgeClaims(world))
           if (await timed('(losses)', () => looksLost(world, pins))) await judge(world)

@@ -15,13 +15,23 @@ export interface StoredFile {
   readonly keys: ReadonlySet<string>
 }
 
+/** Under which promise a file is removed. The default history is `soft`: it gives way when a quota or a disk needs the room. */
+export type Retention = 'none' | 'soft' | 'firm'
+
+const sizeOf = (root: Entry | undefined): number =>
+  root?.item.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0) ?? 0
+
 export class Tree {
   /** Undefined for the operators' tree. */
   readonly owner: string | undefined
   /** By path. No path is below another one. */
   readonly contents = new Map<string, Content>()
-  /** The newest version of each path that `keep_removed` must keep. */
+  /** The newest version of each path that the history must keep. */
   readonly removed = new Map<string, Content>()
+  /** The paths whose newest version may give way. */
+  readonly soft = new Set<string>()
+  /** Whether the history may have soft versions, and firm ones, including those that `removed` does not know. */
+  readonly mayHave = { soft: false, firm: false }
   /** The minimum number of copies. `Infinity`: all peers. Undefined until the first change. */
   copies: number | undefined
   isPublic = false
@@ -39,11 +49,12 @@ export class Tree {
   readonly lastVersions = new Map<Peer, Entry>()
   /** The new path of each file that was renamed, by its old path. */
   readonly #renamed = new Map<string, string>()
-  readonly #keepsRemoved: boolean
+  readonly #retention: 'soft' | 'firm'
 
-  constructor(owner: string | undefined, keepsRemoved: boolean) {
+  constructor(owner: string | undefined, retention: 'soft' | 'firm') {
     this.owner = owner
-    this.#keepsRemoved = keepsRemoved
+    this.#retention = retention
+    this.mayHave[retention] = true
   }
 
   get name(): string {
@@ -65,23 +76,31 @@ export class Tree {
 
   /** The size of its distinct blocks, including those of removed files. */
   get bytes(): number {
-    return this.roots.at(-1)?.item.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0) ?? 0
+    return sizeOf(this.roots.at(-1))
+  }
+
+  /** What it counts for a quota: all but the default history. */
+  get counted(): { least: number; most: number } {
+    const [present, { soft, firm }] = [sizeOf(this.root), this.mayHave]
+    return { least: soft ? present : this.bytes, most: firm ? this.bytes : present }
   }
 
   /** Returns a copy, as a backup has it. */
   saved(): Tree {
     const { copies, isPublic, root, outer } = this
-    const lists = { contents: new Map(this.contents), removed: new Map(this.removed) }
-    return Object.assign(new Tree(this.owner, this.#keepsRemoved), { copies, isPublic, root, outer }, lists)
+    const lists = { contents: new Map(this.contents), removed: new Map(this.removed), soft: new Set(this.soft) }
+    const state = { copies, isPublic, root, outer, mayHave: { ...this.mayHave } }
+    return Object.assign(new Tree(this.owner, this.#retention), state, lists)
   }
 
   /** A saved tree replaces an empty one. Beside other files, it gets a folder of its own. */
-  restore({ root, outer, contents, removed, files }: Tree): void {
+  restore({ root, outer, contents, removed, soft, mayHave, files }: Tree): void {
     if (this.root === undefined) for (const [path, content] of contents) this.contents.set(path, content)
     else if (root !== undefined && root !== this.root) this.contents.set(`/restored-${root.item.cid.slice(-8)}`, files)
     // If both have removed files, the model does not know which versions are the newest.
     if (outer !== undefined) this.removed.clear()
-    if (this.outer === undefined) for (const [path, content] of removed) this.removed.set(path, content)
+    if (this.outer === undefined) for (const [path, content] of removed) this.#note(path, content, soft.has(path))
+    this.mayHave.firm ||= mayHave.firm
   }
 
   /** The versions follow a rename. The model does not know whether they are newer than those of the new path. */
@@ -89,30 +108,48 @@ export class Tree {
     const [content, isOverwrite] = [this.contents.get(from)!, this.contents.has(to)]
     this.contents.delete(from)
     this.put(to, content)
-    // The result of a sync stays at the old path, and is newer than the removed version that the model knows.
-    if (this.#keepsRemoved || content.has('/.hidden')) this.removed.delete(from)
-    if (!this.#keepsRemoved) return
+    this.removed.delete(from)
     if (!isOverwrite) this.removed.delete(to)
     if (content.has('')) this.#renamed.set(from, to)
   }
 
   /** Replaces or deletes what is at a path. */
-  put(path: string, content: Content | undefined, keepsRemoved = this.#keepsRemoved): void {
+  put(path: string, content: Content | undefined, retention: Retention = this.#retention): void {
     const old = this.contents.get(path)
     if (content === undefined) this.contents.delete(path)
     else this.contents.set(path, content)
-    if (old !== undefined && keepsRemoved) this.#save(path, old, content)
+    this.mayHave.firm ||= retention === 'firm'
+    if (old !== undefined && retention !== 'none') this.#save(path, old, content, retention === 'soft')
     // For a minute, a renamed file that is deleted becomes a version of a new file under its old name.
     for (const pair of this.#renamed)
       if (pair.includes(path) && this.contents.has(pair[0]) && !this.contents.has(pair[1]))
         for (const one of pair) this.removed.delete(one)
   }
 
-  #save(path: string, old: Content, content: Content | undefined): void {
+  #save(path: string, old: Content, content: Content | undefined, isSoft: boolean): void {
     // The manual does not say whether a version is kept if nothing of it was lost, as after an append.
     const survives = ([rest, bytes]: [string, Buffer]) => content?.get(rest)?.subarray(0, bytes.length).equals(bytes)
     if ([...old].every(survives)) this.removed.delete(path)
-    else this.removed.set(path, old)
+    else this.#note(path, old, isSoft)
+  }
+
+  #note(path: string, version: Content, isSoft: boolean): void {
+    this.removed.set(path, version)
+    if (isSoft) this.soft.add(path)
+    else this.soft.delete(path)
+  }
+
+  /** Forgets the soft versions that have given way. @param found - the files below the outer root, by their paths in it */
+  giveWay(found: ReadonlyMap<string, StoredFile>): void {
+    const kept = [...found].flatMap(([place, { bytes }]) => {
+      const [, path, rest] = /^\/removed\/\d+\/([^/]+)\/\d+(.*)$/.exec(place) ?? []
+      return path === undefined ? [] : { path: decodeURIComponent(path), rest, bytes }
+    })
+    for (const path of this.soft) {
+      const isKept = ([rest, bytes]: [string, Buffer]): boolean =>
+        kept.some((one) => one.path === path && one.rest === rest && one.bytes.equals(bytes))
+      if (this.removed.get(path)?.entries().every(isKept) === false) this.removed.delete(path)
+    }
   }
 
   /** Drops the files that have one of these blocks, or are in a folder that is one of them. */

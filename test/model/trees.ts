@@ -7,8 +7,15 @@ import { EMPTY_FOLDER } from './cluster.ts'
 import { readCopies } from './copies.ts'
 import { type Block, sampleOf } from './items.ts'
 import { ALL, type Entry, ONE_COPY } from './model.ts'
+import { usageOf } from './owners.ts'
 import type { StoredFile, Tree } from './tree.ts'
 import { demand, demandNow, Undecided, type World } from './world.ts'
+
+/** More than the folders and the file roots that one change can add. */
+export const FOLDER_BYTES = 5000
+
+/** Until the next write to the tree, the default history may exceed the model's small quotas by this much. */
+const REMOVAL_SLACK_BYTES = 64_000
 
 export const clientFor = ({ cluster }: World, { owner }: Tree, at?: string): QuorateClient => cluster.client(at, owner)
 
@@ -94,13 +101,30 @@ async function readRoots(world: World, tree: Tree): Promise<{ root: string; oute
   return { root, outer: outers[0]?.cid }
 }
 
+/** Whether an owner's quota may lack the room for these blocks beside all that its tree had before. */
+function mayLackQuota(world: World, tree: Tree, blocks: readonly Block[]): boolean {
+  const quotaBytes = world.owners.get(tree.owner ?? '')?.quotaBytes
+  if (!quotaBytes) return false
+  const all = new Map(
+    [...(tree.roots.at(-1)?.item.blocks ?? []), ...blocks].map(({ key, bytes }) => [key, bytes.length])
+  )
+  const besideBytes = usageOf(world, tree.owner!).most - tree.counted.most
+  return all.values().reduce((sum, bytes) => sum + bytes, besideBytes + FOLDER_BYTES) > quotaBytes
+}
+
 /**
  * Call it after each request for a change, also if that was refused. It checks that the tree has exactly the files of
  * the model, and moves the tree's claims to its new roots.
  *
  * @param isLate - set if faults may have come between the change and this call, so that the peers may still be finding their blocks
+ * @param mayGiveWay - set if the default history may have given way for a reason that the sizes do not show
  */
-export async function followTree(world: World, tree: Tree, isLate = false): Promise<void> {
+export async function followTree(
+  world: World,
+  tree: Tree,
+  isLate = false,
+  mayGiveWay = world.isDiskFull
+): Promise<void> {
   const cids = await world.eventually(() => readRoots(world, tree))
   const copies = minimumOf(world, tree.copies)
   const read = (cid: string) =>
@@ -113,6 +137,7 @@ export async function followTree(world: World, tree: Tree, isLate = false): Prom
     const message = `${path} of ${tree.name} has ${found?.length ?? 'no'} bytes, and not the ${expected?.length ?? 'no'} expected`
     demandNow(found !== undefined && expected?.equals(found) === true, 'tree-differs', message)
   }
+  if (mayGiveWay || mayLackQuota(world, tree, (outer ?? inner).blocks)) tree.giveWay(outer?.files ?? new Map())
   const kept = [...(outer?.files ?? [])].flatMap(([path, { bytes }]) => (path.startsWith('/removed/') ? [bytes] : []))
   for (const [path, content] of tree.removed) {
     const isKept = content.values().every((bytes) => kept.some((other) => other.equals(bytes)))
@@ -140,6 +165,39 @@ export async function followTree(world: World, tree: Tree, isLate = false): Prom
   tree.lastVersions.clear()
 }
 
+/** Follows the trees whose default history may have given way without a request. */
+export async function followHistories(world: World, trees: Iterable<Tree>, mayGiveWay?: boolean): Promise<void> {
+  for (const tree of trees) {
+    if (!tree.mayHave.soft || tree.outer === undefined || !isOwed(tree)) continue
+    const { outer } = await world.eventually(() => readRoots(world, tree))
+    if (outer !== tree.outer.item.cid) await followTree(world, tree, world.hadFault, mayGiveWay)
+  }
+}
+
+/** Waits until each default history has made room for its owner's new pins or lower quota. */
+export async function awaitGivingWay(world: World): Promise<void> {
+  for (const [owner, { quotaBytes }] of world.owners) {
+    const tree = world.trees.get(owner)
+    if (quotaBytes === 0 || !tree?.mayHave.soft || tree.outer === undefined || world.takedown !== undefined) continue
+    if (!canChange(world, tree) || !(await isOnRunningPeers(world, tree))) continue
+    await checkRoom(world, tree, REMOVAL_SLACK_BYTES)
+    await followHistories(world, [tree])
+  }
+}
+
+/** The default history of an owner's tree must fit into what the quota leaves. Uploads without a pin do not displace it. */
+export function checkRoom(world: World, { owner }: Tree, slackBytes: number): Promise<void> {
+  const held = world.entries.flatMap(({ holdings }) => holdings.get(owner!) ?? [])
+  const uploaded = held.filter(({ upload, claims }) => upload !== undefined && claims.length === 1)
+  const uploadedBytes = uploaded.reduce((sum, { counted }) => sum + counted.most, 0)
+  return world.eventually(async () => {
+    const shown = await Array.fromAsync(world.cluster.client().owners())
+    const { bytes, quotaBytes, softBytes = 0 } = shown.find(({ name }) => name === owner)!
+    const fits = quotaBytes === 0 || softBytes === 0 || bytes - uploadedBytes + softBytes <= quotaBytes + slackBytes
+    demand(fits, 'over-limit', `${owner} has a history of ${softBytes} bytes beside ${bytes} of ${quotaBytes} bytes`)
+  })
+}
+
 /** Returns the entry of a folder in a tree, which has no claim of its own. */
 export async function entryOfFolder(world: World, tree: Tree, path: string): Promise<Entry> {
   const { cid } = await world.eventually(() => clientFor(world, tree).files.stat(path))
@@ -161,7 +219,7 @@ export async function restoreTrees(world: World, trees: readonly Tree[]): Promis
     tree.isPublic = isPublic
     tree.copies = copies
     tree.restore(saved)
-    await followTree(world, tree)
+    await followTree(world, tree, false, mayLackQuota(world, tree, saved.roots.at(-1)?.item.blocks ?? []))
   }
 }
 

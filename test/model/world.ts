@@ -85,6 +85,8 @@ export class World {
   isCollecting = false
   /** Whether a request may be refused for lack of room. */
   mayLackRoom = false
+  /** Set while the option `full` leaves a peer without room, so that the default history may give way. */
+  isDiskFull = false
   /** Sends each request that changes something, if the step has faults or checks of its own. */
   deliver: (<T>(send: () => Promise<T>) => Promise<T>) | undefined
   /** Ends the sequence without a verdict. */
@@ -150,7 +152,8 @@ export class World {
   }
 
   tree(owner: string | undefined): Tree {
-    if (!this.trees.has(owner)) this.trees.set(owner, new Tree(owner, this.cluster.setup['keep-removed'] !== undefined))
+    if (!this.trees.has(owner))
+      this.trees.set(owner, new Tree(owner, this.cluster.setup['keep-removed'] ? 'firm' : 'soft'))
     return this.trees.get(owner)!
   }
 

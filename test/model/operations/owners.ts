@@ -8,6 +8,7 @@ import { ALL, type Claim, commonPrivacy, type Entry, merge, ONE_COPY, ROOT } fro
 import { allowShardsToStay, checkOwners, claimOf, usageOf } from '../owners.ts'
 import type { Args } from '../script.ts'
 import { privacyOfPin } from '../strangers.ts'
+import { awaitGivingWay } from '../trees.ts'
 import { demand, demandNow, Violation, type World } from '../world.ts'
 import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, PRIVACY, pinOptions } from './operation.ts'
 import { upload } from './pins.ts'
@@ -59,6 +60,7 @@ export async function setLimits(world: World, args: Args): Promise<boolean> {
   await world.request(false, () => (former ? client.ownerSet(owner, limits) : client.ownerCreate(owner, limits)))
   world.owners.set(owner, limits)
   await world.eventually(() => world.cluster.pins())
+  await awaitGivingWay(world)
   return true
 }
 
@@ -150,8 +152,8 @@ export const ownerOperations: Operations = {
     async ({ world, owner }, args) => {
       const { cluster, entries } = world
       const tree = world.trees.get(owner)
-      // The manual does not say whether removed files alone keep an owner.
-      if (tree?.outer !== undefined && tree.root === undefined) return false
+      // The manual does not say whether firm removed files alone keep an owner. The default history does not.
+      if (tree?.outer !== undefined && tree.mayHave.firm && tree.root === undefined) return false
       await allowShardsToStay(world)
       const keepsContent = entries.some(({ holdings }) => holdings.get(owner)?.claims.length)
       const hasPins = usageOf(world, owner).pins > 0 || tree?.root !== undefined
@@ -175,6 +177,7 @@ export const ownerOperations: Operations = {
       )
       if (isInUse) return true
       world.owners.delete(owner)
+      for (const entry of tree?.roots ?? []) entry.claimForTree(tree!, undefined)
       world.trees.delete(owner)
       for (const entry of world.entries) entry.changeFor(owner, () => entry.holdings.delete(owner))
       return true

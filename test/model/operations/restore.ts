@@ -177,7 +177,7 @@ export const restoreOperations: Operations = {
       const { cluster, backups } = world
       if (backups.length === 0 || !cluster.isWhole || cluster.takers.length === 0) return false
       const trees = backups.flatMap((backup) => backup.trees)
-      if (!trees.every(({ owner }) => canChange(world, world.trees.get(owner) ?? new Tree(owner, false)))) return false
+      if (!trees.every(({ owner }) => canChange(world, world.trees.get(owner) ?? new Tree(owner, 'soft')))) return false
       await restore(world, args.age === undefined ? undefined : backupOf(world, args.age), args)
       return true
     }

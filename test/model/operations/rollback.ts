@@ -23,7 +23,7 @@ export const rollbackOperations: Operations = {
       if (tree?.root === undefined || !isOwed(tree) || !isHealthy) return false
       if (minimumOf(world, tree.copies) >= cluster.peers.length) return false
       const { files } = clientFor(world, tree, '1')
-      const hasSecret = args.purge && cluster.setup['keep-removed'] && !world.owners.get(owner ?? '')?.quotaBytes
+      const hasSecret = args.purge && !world.owners.get(owner ?? '')?.quotaBytes
       if (hasSecret) {
         const secret = Buffer.from(`secret ${++world.treeChanges}`)
         await world.request(false, () => files.write('/secret', secret, { create: true, truncate: true }))

@@ -2,7 +2,7 @@
 
 import { packBytes } from '../peer.ts'
 import type { Args } from '../script.ts'
-import { minimumOf } from '../trees.ts'
+import { followHistories, minimumOf } from '../trees.ts'
 import { Violation, type World } from '../world.ts'
 
 const REMOVALS = ['rm', 'purge', 'tree-rm', 'tree-purge']
@@ -14,7 +14,7 @@ export async function whileFull(world: World, name: string, args: Args, run: () 
   const full = args.full === 'all' ? [...cluster.peers] : [cluster.peer(args.full)]
   const withRoom = cluster.takers.filter((peer) => !full.includes(peer)).length
   const hasRoom = name.startsWith('tree-') && withRoom >= minimumOf(world, world.trees.get(args['tree-of'])?.copies)
-  world.hadFault = true
+  world.hadFault = world.isDiskFull = true
   for (const entry of world.entries) entry.endDropped()
   for (const peer of full) {
     await peer.listDisks(async (disk) => ({ capacity: 1 + (await packBytes(disk)) }))
@@ -26,11 +26,12 @@ export async function whileFull(world: World, name: string, args: Args, run: () 
   } catch (error) {
     if (!(error instanceof Violation && error.kind === 'no-room')) throw error
   } finally {
-    world.mayLackRoom = false
+    world.mayLackRoom = world.isDiskFull = false
     for (const peer of full) {
       await peer.listDisks()
       await peer.daemon.client.reload()
     }
+    await followHistories(world, world.trees.values(), true)
   }
   world.mayHaveLeftovers ||= args.shard !== undefined
   return await run()

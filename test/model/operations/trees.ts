@@ -13,7 +13,17 @@ import { checkOwners, usageOf } from '../owners.ts'
 import { removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
 import type { Content, Tree } from '../tree.ts'
-import { canChange, clientFor, entryOfFolder, followTree, isOnRunningPeers, isOwed, minimumOf } from '../trees.ts'
+import {
+  canChange,
+  checkRoom,
+  clientFor,
+  entryOfFolder,
+  FOLDER_BYTES,
+  followTree,
+  isOnRunningPeers,
+  isOwed,
+  minimumOf
+} from '../trees.ts'
 import { Dav, tokenFor } from '../webdav.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
@@ -35,8 +45,6 @@ import { pinOperations } from './pins.ts'
 const PATH = ['/p', '/p', '/q', '/d/r']
 const SYNC = { checksum: FLAG, refused: FLAG }
 const SNAPSHOT = { copies: COPIES.copies, ...PRIVACY }
-/** More than the folders and the file roots that one change can add. */
-const FOLDER_BYTES = 5000
 
 interface Change {
   /** The most bytes of content that it adds. Undefined if it only removes, which no quota may refuse. */
@@ -102,9 +110,10 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
         tree.copies = copies
       }
       await followTree(world, tree)
-      if (change.apply === undefined)
+      // A refused write costs no history, but a full disk may.
+      if (change.apply === undefined || !isAccepted)
         demandNow(
-          tree.root === root && tree.outer === outer,
+          tree.root === root && (tree.outer === outer || (world.isDiskFull && tree.mayHave.soft)),
           'tree-differs',
           `a failed request has changed ${tree.name}`
         )
@@ -115,6 +124,7 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       const isWithin = quotaBytes === 0 || change.bytes === undefined || least <= Math.max(before, quotaBytes)
       demandNow(isWithin, 'over-limit', `${tree.name} has grown to ${tree.bytes} bytes`)
       await world.eventually(() => checkOwners(world))
+      if (change.bytes !== undefined && tree.root !== root) await checkRoom(world, tree, 0)
       return true
     }
   }
@@ -289,7 +299,7 @@ export const treeOperations: Operations = {
         await files.rm(path, { recursive: true })
         await admin.keep('default', { owner: tree.owner })
       },
-      apply: () => tree.put(path, undefined, periodMs > 0)
+      apply: () => tree.put(path, undefined, periodMs > 0 ? 'firm' : 'none')
     }
   }),
 

@@ -66,6 +66,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2 client; add item=a; rebuild; sync item=ab at=2 checksum',
   'keeps a removed file after the retention period was set to zero':
     'cluster; tree-write item=a; tree-keep hours=1; tree-write item=ab; tree-keep hours=0; gc; restart; tree-restore',
+  'lets the default history give way to a write, a pin and a lower quota, and keeps a firm version':
+    'cluster; owner-set quota=1400000; tree-write tree-of=x item=a; tree-rm tree-of=x; tree-write tree-of=x path=/q; tree-keep tree-of=x path=/q hours=1; tree-restore tree-of=x; tree-rm tree-of=x; tree-write tree-of=x; tree-write tree-of=x item=a offset=3; tree-rm tree-of=x; owner-add item=ab; tree-write tree-of=x item=a; owner-unpin item=ab; tree-write tree-of=x item=a; tree-rm tree-of=x; owner-set quota=1000; gc; owner-set quota=0; tree-restore tree-of=x path=/q',
   'gives up no file of a tree that repair has moved away from its only holder':
     'cluster peers=2 client quick-repin; add item=tiny; drain peer=1; tree-copies copies=1; tree-write item=a at=2; undrain peer=1; gc; stop peer=2; tree-write path=/q; restart peer=2',
   'refuses to roll a name back to a version that is lost':
@@ -87,11 +89,11 @@ const SCRIPTS: Readonly<Record<string, string>> = {
   'counts one block for a direct pin from a backup':
     'cluster keep-removed; owner-add item=a; owner-unpin item=a; owner-pin item=a direct; backup; owner-rm purge-trash',
   'keeps a share when the tree changes and another share of it ends':
-    'cluster peers=2; tree-write item=a; share blackout; share at=2; tree-rm; snapshot-rm; gc; restart lose=index; backup',
+    'cluster peers=2; tree-write item=a; share blackout; share at=2; tree-keep hours=0; snapshot-rm; gc; restart lose=index; backup',
   'answers a share only when it has its copies, although the tree has fewer':
     'cluster peers=3; tree-copies copies=1; tree-write item=a; share copies=3 amid=slow-link victim=2 after=1 for=5000',
   'erases content that only a share keeps':
-    'cluster; add item=a; tree-cp item=a; share; tree-rm; rm item=a; gc; erase item=a',
+    'cluster; add item=a; tree-cp item=a; share; tree-keep hours=0; rm item=a; gc; erase item=a',
   'unpins the shards of a version that its name no longer keeps':
     'cluster; add item=ab expire=soon shard; publish item=ab keep=2; await-expiry; publish item=tiny keep=1',
   'restores a sharded version that its name no longer keeps':
