@@ -87,7 +87,7 @@ export class Comparison {
         reference.keepMs = product.keepMs ?? DEFAULT_KEEP_MS
         return true
       case 'free':
-        return await this.#giveWay(Number(path))
+        return await this.#giveWay(Number(path), Number(other))
       case 'wait':
         reference.nowMs += Number(path)
         return await this.#expire()
@@ -192,15 +192,21 @@ export class Comparison {
     return true
   }
 
-  async #giveWay(bytes: number): Promise<true> {
+  async #giveWay(bytes: number, count: number): Promise<true> {
     const { product, reference } = this
     const placeOf = (saved: Saved): string => `${nameOf(saved)} ${saved.untilMs}`
     const sizes = () => new Map(product.past().map((saved) => [placeOf(saved), saved.bytes]))
     const before = sizes()
-    await product.send({ freeBytes: bytes, isRewrite: true })
+    await product.send({ freeBytes: bytes, freeCount: count, isRewrite: true })
     const left = sizes()
     const gone = reference.giveWay((saved) => !left.has(placeOf(saved)))
-    checkGivingWay(reference, gone, bytes, (saved) => before.get(placeOf(saved))!, historyLimits.sortedVersions)
+    checkGivingWay(
+      reference,
+      gone,
+      { bytes, count },
+      (saved) => before.get(placeOf(saved))!,
+      historyLimits.sortedVersions
+    )
     return true
   }
 

@@ -91,20 +91,21 @@ export function checkPurge(
 }
 
 /**
- * Judges the versions that have given way for `bytes`. Call it with the state afterwards.
+ * Judges the versions that have given way for a size and a number of versions. Call it with the state afterwards.
  *
  * @param sortedVersions - in a bucket with more entries than this, any order is allowed
  */
 export function checkGivingWay(
   { tree, past }: Reference,
   gone: readonly Saved[],
-  bytes: number,
+  { bytes, count }: { readonly bytes: number; readonly count: number },
   sizeOf: (saved: Saved) => number,
   sortedVersions: number
 ): void {
   const left = past.filter(({ isSoft }) => isSoft)
   const sum = (list: readonly Saved[]): number => list.reduce((total, saved) => total + sizeOf(saved), 0)
-  demand(sum(gone) >= bytes || left.length === 0, 'frees-too-little', () => `${sum(gone)} of ${bytes} bytes`)
+  const isEnough = sum(gone) >= bytes && gone.length >= count
+  demand(isEnough || left.length === 0, 'frees-too-little', () => `${sum(gone)} of ${bytes} bytes`)
 
   /** The result of a sync that the tree still has takes no room, so it goes last. */
   const isPresent = ({ isResult, path, node }: Saved): boolean => isResult && isSame(node, at(tree, path))
@@ -124,7 +125,12 @@ export function checkGivingWay(
   const removed = gone.filter((saved) => !isPresent(saved))
   const newest = gone.filter((saved) => !gone.some((one) => isOlder(saved, one)))
   const withoutLast = sum(removed) - Math.max(0, ...newest.filter((saved) => !isPresent(saved)).map(sizeOf))
-  demand(withoutLast < bytes, 'frees-too-much', () => `[${gone.map(nameOf)}] have gone for ${bytes} bytes`)
+  const countWithoutLast = removed.length - Number(removed.length === gone.length)
+  demand(
+    withoutLast < bytes || countWithoutLast < count,
+    'frees-too-much',
+    () => `[${gone.map(nameOf)}] have gone for ${bytes} bytes`
+  )
 }
 
 /** The version of a holder that was stopped, without the files that were erased since. */

@@ -47,7 +47,8 @@ export function drawSteps(seed: number): Step[] {
     keep: () => (random.below(3) === 0 ? 'default' : String(random.pick([0, 0, 1, 8, 8, 80, 720]) * HOUR_MS)),
     wait: () => String(random.pick(isDefault ? [2, 20, 100, 100, 400, 700] : [0.5, 2, 7, 20]) * HOUR_MS),
     // A file has one to a few bytes, and a folder about 50 for each entry.
-    free: () => String(1 + random.below(random.pick([3, 3, 100, 600])))
+    free: () =>
+      random.below(4) === 0 ? `0 ${1 + random.below(4)}` : String(1 + random.below(random.pick([3, 3, 100, 600])))
   }
   const weights: Record<string, number> = {
     write: 3,

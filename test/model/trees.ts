@@ -14,7 +14,7 @@ import { demand, demandNow, Undecided, type World } from './world.ts'
 /** More than the folders and the file roots that one change can add. */
 export const FOLDER_BYTES = 5000
 
-/** Until the next write to the tree, the default history may exceed the model's small quotas by this much. */
+/** After a removal, a restore or a pin, the default history may exceed the model's small quotas by this much. */
 const REMOVAL_SLACK_BYTES = 64_000
 
 export const clientFor = ({ cluster }: World, { owner }: Tree, at?: string): QuorateClient => cluster.client(at, owner)

@@ -51,6 +51,8 @@ interface Change {
   readonly bytes: number | undefined
   /** The minimum number of copies afterwards, if it sets that. */
   readonly copies?: number
+  /** Like a removal, a restore may leave the history a little beyond the quota, so that further restores succeed. */
+  readonly isRestore?: boolean
   /** A folder that must exist afterwards. */
   readonly folder?: string
   /** @param dav - set if the step has the option `dav` */
@@ -124,7 +126,7 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       const isWithin = quotaBytes === 0 || change.bytes === undefined || least <= Math.max(before, quotaBytes)
       demandNow(isWithin, 'over-limit', `${tree.name} has grown to ${tree.bytes} bytes`)
       await world.eventually(() => checkOwners(world))
-      if (change.bytes !== undefined && tree.root !== root) await checkRoom(world, tree, 0)
+      if (change.bytes !== undefined && !change.isRestore && tree.root !== root) await checkRoom(world, tree, 0)
       return true
     }
   }
@@ -311,6 +313,7 @@ export const treeOperations: Operations = {
     const isUndo = args.since && !tree.contents.has(path)
     return {
       bytes: 0,
+      isRestore: true,
       async send(files) {
         const rows = isUndo ? await Array.fromAsync(files.removed(path)) : []
         const sinceMs = rows.length === 0 ? undefined : Math.max(...rows.map(({ removedAtMs }) => removedAtMs))
