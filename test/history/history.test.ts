@@ -140,6 +140,13 @@ describe('a rename', () => {
     assert.equal(tree, '{b: "x", d: {}}')
   })
 
+  it('gives a version another time if a saved folder has its new path at that time', async () => {
+    const script = 'sync /a /a/b=x; sync /a /a=y; mv /a/a /b; rm /b; mkdir /b; write /a/a z; mv /a/a /b/b'
+    const { product } = await after(script)
+    const times = await Array.fromAsync(product.files.removed('/b/b'), ({ removedAtMs }) => removedAtMs)
+    assert.deepEqual([times.length, new Set(times).size], [2, 2])
+  })
+
   it('does not let saves exceed the limit of versions', async () => {
     const saves = Array.from({ length: 20 }, (_, n) => `mv /doc /${n}.tmp; write /doc (${n}); rm /${n}.tmp`)
     assert.deepEqual((await after(['write /doc x', ...saves].join('; '))).rows, Array(16).fill('/doc'))

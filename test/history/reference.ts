@@ -153,10 +153,13 @@ export class Reference {
   /** Adds a version at the nearest free time in one direction, unless it is there already. */
   #insert(saved: Saved, stepMs: number, isNew = false): Saved[] {
     const other = this.#at(saved)
-    if (other === undefined) this.past.push(saved)
-    else if (isNew || !isSame(other.node, saved.node))
-      return this.#insert({ ...saved, atMs: saved.atMs + stepMs }, stepMs, isNew)
-    return other === undefined ? [saved] : []
+    if (!isNew && isSame(other?.node, saved.node)) return []
+    const isTaken = this.past.some(
+      (one) => !one.isResult && one.atMs === saved.atMs && one.untilMs === saved.untilMs && inside(one, saved.path)
+    )
+    if (isTaken) return this.#insert({ ...saved, atMs: saved.atMs + stepMs }, stepMs, isNew)
+    this.past.push(saved)
+    return [saved]
   }
 
   /** An append, which saves nothing. */

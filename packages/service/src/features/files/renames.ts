@@ -75,6 +75,9 @@ const isFolder = (editor: ThreadEditor, path: string): Promise<boolean> =>
     () => false
   )
 
+const foldersAbove = (path: string): string[] =>
+  namesBelow('/', path).map((_name, count, names) => `/${names.slice(0, count).join('/')}`)
+
 /** Applies edits, and finds where their moves have put the entries. */
 export async function applyWithMoves(
   files: ThreadEditor,
@@ -141,10 +144,9 @@ async function copyFromFolders(
   { from, to }: Move,
   present: CidString
 ): Promise<void> {
-  const names = namesBelow('/', from)
   const above: Version[] = []
   for (const untilMs of buckets)
-    for (const path of names.map((_name, count) => `/${names.slice(0, count).join('/')}`))
+    for (const path of foldersAbove(from))
       for (const removedAtMs of await timesIn(removed, versionsOf({ untilMs, path })))
         above.push({ path, untilMs, removedAtMs })
   let newer = present
@@ -209,11 +211,18 @@ class Relocation {
     const [place, { untilMs, removedAtMs }] = [placeOf(version), version]
     const other = this.#placed.get(place) ?? (await this.#removed.linkAt(place))
     if (other?.cid === link.cid) return
-    if (other !== undefined)
+    if (other !== undefined || (await this.#isInFolder(version)))
       return await this.put({ ...version, removedAtMs: removedAtMs + (isCopy ? -1 : 1) }, link, isCopy)
     this.#placed.set(place, link)
     this.edits.push({ op: 'put', path: place, ...link, parents: true })
     this.carried.push({ untilMs, removedAtMs, isCopy })
+  }
+
+  /** Whether a folder above has a version of the same time with this path. A path and a time identify one content. */
+  async #isInFolder(version: Version): Promise<boolean> {
+    for (const path of foldersAbove(version.path))
+      if (await this.#removed.linkAt(placeIn({ ...version, path }, version.path)).catch(() => undefined)) return true
+    return false
   }
 
   async apply(): Promise<void> {
