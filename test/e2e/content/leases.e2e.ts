@@ -64,6 +64,7 @@ it('keeps a copy whose commit the holder has not seen, through a collection and 
 
     await holder.start().ready()
     await leader.client.files.rm('/second')
+    await leader.client.files.purge('/second')
     await untilFreed([holder], content)
   })
 })
@@ -123,6 +124,7 @@ it('keeps and then frees a leased write on a server that learns of it from a sna
     await until('the holder has collected', async () => (await collect(holder)).error === '')
     assert.ok(await isStored(holder, content))
     await leader.client.files.rm('/second')
+    await leader.client.files.purge('/second')
     await untilFreed([holder], content)
   })
 })

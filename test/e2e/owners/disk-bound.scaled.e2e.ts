@@ -186,6 +186,11 @@ it('keeps a wasteful owner within the bound on disk space', async (t) => {
     assert.equal((await peer.ctl('policy', 'set', '--keep-removed', '0s')).code, 0)
     // A restart forgets the unused blocks of a tree, which then stay until a garbage collection.
     await peer.client.repoGc()
+    for (const name of ['replacements by sync', 'old versions of the tree']) {
+      await watch(`${name} with the default history`, () => WAYS[name]!(owner))
+      assert.equal((await owner.files.status()).givesWay, true)
+      await clear(owner)
+    }
     await peer.client.files.keep(0, { owner: 'eve' })
     for (const [name, way] of Object.entries(WAYS)) {
       await watch(name, () => way(owner))

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { createClient, listShares } from '@quorate/client'
+import { createClient, listShares, type QuorateClient } from '@quorate/client'
 import { decodeCheckedJson, encodeCheckedJson } from '../../../packages/raft/src/storage/checked-json.ts'
 import { openPinsetState } from '../../../packages/service/src/state/pinset-state.ts'
 import { openLevelStore } from '../../../packages/service/src/state/store/level-store.ts'
@@ -38,6 +38,13 @@ async function assertHasFeatures({ client, api }: Daemon): Promise<void> {
     await files.write('/after', 'the upgrade', { create: true })
     assert.equal(await read(files.read('/after')), 'the upgrade')
   }
+}
+
+async function assertHasDefaultHistory({ files }: QuorateClient): Promise<void> {
+  assert.partialDeepStrictEqual(await files.status(), { keepMs: 30 * 86_400_000, givesWay: true })
+  await files.rm('/moved')
+  await files.restore('/moved')
+  assert.equal(await read(files.read('/moved')), 'moved')
 }
 
 /** The trees and shares have become private, and all other pins are still public. */
@@ -117,7 +124,8 @@ describe('the folder of a release', () => {
     const restoring = running[1]
     await rm(join(restoring.folder, 'state'), { recursive: true })
     const gateways = new Gateways()
-    const start = async (peer: Daemon) => peer.start([], await gateways.envOf(peer)).ready()
+    const start = async (peer: Daemon) =>
+      peer.start([], { ...(await gateways.envOf(peer)), CLUSTER_KEEPREMOVED: '0s' }).ready()
     await Promise.all(running.map(start))
     for (const cid of [leased!, ...trees!.roots]) await untilStatus(running, cid, 'pinned')
     for (const peer of running) await collectGarbage(peer)
@@ -133,11 +141,14 @@ describe('the folder of a release', () => {
     await assertPrivacy(restoring, gateways, [...cids, leased!], trees)
     await checkTrees(restoring, trees!)
     await assertHasFeatures(restoring)
+    assert.equal((await restoring.client.files.status()).keepMs, 0)
     await start(absent)
     await untilNewestLevel(absent)
     await assertPrivacy(absent, gateways, [...cids, leased!], trees)
     await assertHasLastWrites(absent)
     assert.equal(await read(absent.client.files.read('/after')), 'the upgrade')
+    for (const client of [absent.client, createClient({ baseUrl: absent.api, token: trees!.token })])
+      await assertHasDefaultHistory(client)
     await assertEachHolds(peers, cids)
   })
 })
