@@ -106,7 +106,8 @@ describe('a nightly sync', { skip: withoutNginx || skipWithoutHosts }, () => {
       assert.match(await must(`head -c ${size} /dev/urandom > src/more; ${SYNC}`, 2), /quota is used up/)
       assert.equal(await usage(), bytes)
     }
-    assert.match(await must(`rm src/more src/large; ${SYNC}`), /1 deleted[\s\S]*keeps no history/)
+    assert.match(await must(`rm src/more src/large; ${SYNC}`), /1 deleted(?![\s\S]*keeps no history)/)
+    assert.match(await must('q files removed; q files purge /'), /^\/m\/large \|/m)
   })
 
   it('keeps what has vanished or cannot be read, and guards against accidents', async () => {
