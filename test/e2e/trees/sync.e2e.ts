@@ -59,7 +59,8 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   const continued = await sync(1, join(folder, 'link'), '/a/mirror')
   assert.ok(continued.sentBytes < 64e6, String(continued.sentBytes))
   assert.equal(continued.cid, await hashOf(source, '-a'))
-  assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [1, 3])
+  // The tree and its history are pinned, and no part is.
+  assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [2, 3])
 
   await rename(join(source, 'huge'), join(source, 'sub/moved'))
   await writeFile(join(source, 'sub/.hidden'), 'two')
