@@ -140,11 +140,16 @@ describe('a rename', () => {
     assert.equal(tree, '{b: "x", d: {}}')
   })
 
-  it('gives a version another time if a saved folder has its new path at that time', async () => {
-    const script = 'sync /a /a/b=x; sync /a /a=y; mv /a/a /b; rm /b; mkdir /b; write /a/a z; mv /a/a /b/b'
-    const { product } = await after(script)
-    const times = await Array.fromAsync(product.files.removed('/b/b'), ({ removedAtMs }) => removedAtMs)
-    assert.deepEqual([times.length, new Set(times).size], [2, 2])
+  it('never gives a version the time of a saved folder that has its path', async () => {
+    for (const [first, second] of [
+      ['mv /a/a /b; rm /b; mkdir /b', 'mv /a/a /b/b'],
+      ['mkdir /b; mv /a/a /b/b; rm /b', 'mv /a/a /b']
+    ]) {
+      const { product } = await after(`sync /a /a/b=x; sync /a /a=y; ${first}; write /a/a z; ${second}`)
+      const times = await Array.fromAsync(product.files.removed('/b/b'), ({ removedAtMs }) => removedAtMs)
+      assert.ok(times.length > 1)
+      assert.equal(new Set(times).size, times.length)
+    }
   })
 
   it('does not let saves exceed the limit of versions', async () => {

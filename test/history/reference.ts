@@ -155,7 +155,11 @@ export class Reference {
     const other = this.#at(saved)
     if (!isNew && isSame(other?.node, saved.node)) return []
     const isTaken = this.past.some(
-      (one) => !one.isResult && one.atMs === saved.atMs && one.untilMs === saved.untilMs && inside(one, saved.path)
+      (one) =>
+        !one.isResult &&
+        one.atMs === saved.atMs &&
+        one.untilMs === saved.untilMs &&
+        (inside(one, saved.path) ?? inside(saved, one.path))
     )
     if (isTaken) return this.#insert({ ...saved, atMs: saved.atMs + stepMs }, stepMs, isNew)
     this.past.push(saved)

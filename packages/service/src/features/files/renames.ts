@@ -155,7 +155,10 @@ async function copyFromFolders(
     if (link === undefined) return
     // A path and a time identify one content, and the saved folder may have other content at the new path.
     if (link.cid !== newer && link.cid !== EMPTY_FOLDER)
-      await relocation.put({ ...saved, path: to, removedAtMs: saved.removedAtMs - 1 }, link, true)
+      await relocation.put({ ...saved, path: to, removedAtMs: saved.removedAtMs - 1 }, link, {
+        place: placeIn(saved, from),
+        copyOf: from
+      })
     newer = link.cid
   }
 }
@@ -189,12 +192,19 @@ export async function returnVersions(
 
 type Link = Omit<RemovedEntry, 'path'>
 
+interface Source {
+  readonly place: string
+  /** Set for a copy: the old path, whose versions move with it. */
+  readonly copyOf?: string
+}
+
 /** Collects the edits that give versions another path. Each keeps its expiry, and its time unless that is taken. */
 class Relocation {
   readonly edits: TreeEdit[] = []
   readonly carried: Carried[] = []
   readonly #removed: ThreadEditor
   readonly #placed = new Map<string, Link>()
+  readonly #pathsByBucket = new Map<number, readonly string[]>()
 
   constructor(removed: ThreadEditor) {
     this.#removed = removed
@@ -203,16 +213,17 @@ class Relocation {
   async move(version: Version, path: string): Promise<void> {
     const link = await this.#removed.linkAt(placeOf(version))
     if (link === undefined) return
-    await this.put({ ...version, path }, link, false)
+    await this.put({ ...version, path }, link, { place: placeOf(version) })
     this.edits.push({ op: 'rm', path: placeOf(version), force: true })
   }
 
-  async put(version: Version, link: Link, isCopy: boolean): Promise<void> {
+  async put(version: Version, link: Link, source: Source): Promise<void> {
+    const isCopy = source.copyOf !== undefined
     const [place, { untilMs, removedAtMs }] = [placeOf(version), version]
     const other = this.#placed.get(place) ?? (await this.#removed.linkAt(place))
     if (other?.cid === link.cid) return
-    if (other !== undefined || (await this.#isInFolder(version)))
-      return await this.put({ ...version, removedAtMs: removedAtMs + (isCopy ? -1 : 1) }, link, isCopy)
+    if (other !== undefined || (await this.#isInFolder(version)) || (await this.#containsVersion(version, source)))
+      return await this.put({ ...version, removedAtMs: removedAtMs + (isCopy ? -1 : 1) }, link, source)
     this.#placed.set(place, link)
     this.edits.push({ op: 'put', path: place, ...link, parents: true })
     this.carried.push({ untilMs, removedAtMs, isCopy })
@@ -222,6 +233,19 @@ class Relocation {
   async #isInFolder(version: Version): Promise<boolean> {
     for (const path of foldersAbove(version.path))
       if (await this.#removed.linkAt(placeIn({ ...version, path }, version.path)).catch(() => undefined)) return true
+    return false
+  }
+
+  /** Whether the version is a folder with a path that has a version of the same time. */
+  async #containsVersion(version: Version, { place, copyOf }: Source): Promise<boolean> {
+    const [removed, { untilMs }] = [this.#removed, version]
+    if (!(await isFolder(removed, place))) return false
+    if (!this.#pathsByBucket.has(untilMs))
+      this.#pathsByBucket.set(untilMs, (await removed.namesAt(`/${untilMs}`)).map(unescapeName))
+    const has = (at: string): Promise<unknown> => removed.linkAt(at).catch(() => undefined)
+    for (const top of copyOf === undefined ? [version.path] : [version.path, copyOf])
+      for (const path of this.#pathsByBucket.get(untilMs)!.filter((one) => one !== top && isWithin(one, top)))
+        if ((await has(placeOf({ ...version, path }))) && (await has(place + path.slice(top.length)))) return true
     return false
   }
 
