@@ -187,7 +187,7 @@ export class FileCalls {
   /** Makes the operators' tree or an owner's public or private, with its removed files. It needs the role `admin`. */
   async setPublic(
     isPublic: boolean,
-    options: AbortOptions & { readonly owner?: string | undefined } = {}
+    options: AbortOptions & { readonly owner?: string | undefined; readonly withRemoved?: boolean } = {}
   ): Promise<TreeStatus> {
     return await this.#send.object(routes.filesPublic, {}, { ...options, isPublic }, options)
   }

@@ -104,7 +104,7 @@ describe('the Debian package under systemd', { skip }, () => {
     const at = new Date().toJSON()
     await night('bad')
     assert.match(await type(`quorate-ctl get --at ${at} /data/report && cat report`), /^good$/m)
-    await type('quorate-ctl files public on')
+    await type('quorate-ctl files public on --with-removed')
     await assert.rejects(bed.run('touch /srv/data/.env && systemctl start quorate-sync'), /exited with error code/)
     await until('the journal has the refusal', async () =>
       /\.env.*--allow-secrets/s.test(await type('sudo journalctl -u quorate-sync'))

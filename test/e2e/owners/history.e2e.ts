@@ -144,6 +144,8 @@ it('keeps what was removed under a period of an admin, and a removal at a full q
     assert.equal(await removed(), '')
     await admin.files.keep('default', { owner: 'ann' })
     await files.rm('/rest')
+    await assert.rejects(admin.files.setPublic(true, { owner: 'ann' }), /"\/rest" would become public.*--owner ann/)
+    assert.ok((await admin.files.setPublic(true, { owner: 'ann', withRemoved: true })).isPublic)
     await admin.ownerRemove('ann')
   })
 })

@@ -49,7 +49,7 @@ const WASTEFUL: Record<string, (files: QuorateClient['files'], at: number) => Pr
     await files.write('/f', bytes.subarray(at + 1), { offset: at + 1 })
   },
   'a write over the quota': (files) =>
-    assert.rejects(files.write('/g', randomBytes(1e6), { create: true }), /files purge/),
+    assert.rejects(files.write('/g', randomBytes(1e6), { create: true }), { code: 'over-quota' }),
   'a write with a wrong condition': (files) =>
     assert.rejects(files.write('/f', randomBytes(1e6), { ifCid: 'none' }), { code: 'file-changed' }),
   'an abandoned write': (files, at) =>

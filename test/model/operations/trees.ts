@@ -376,7 +376,7 @@ export const treeOperations: Operations = {
     if (tree.root === undefined) return undefined
     return {
       bytes: undefined,
-      send: () => world.cluster.client(at).files.setPublic(isPublic, { owner: tree.owner }),
+      send: () => world.cluster.client(at).files.setPublic(isPublic, { owner: tree.owner, withRemoved: true }),
       apply: () => Object.assign(tree, { isPublic })
     }
   }),

@@ -81,13 +81,17 @@ export const copiesCommands: readonly FilesCommand[] = [
     name: 'files public',
     describe: 'Publish the whole tree with its removed files, or make it private again',
     examples: ['files public on', 'files public --owner alice off'],
+    options: {
+      'with-removed': { type: 'boolean', describe: 'Publish the tree although its default history has files' }
+    },
     operands: { usage: '<on or off>', min: 1, max: 1 },
     readsOwner: true,
     run: async (args, { client, signal, print }) => {
       const [word] = args.operands
       if (word !== 'on' && word !== 'off') throw new CtlError(`say "on" or "off", not ${JSON.stringify(word)}`)
       const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
-      await print(treeStatusCodec, await client.files.setPublic(word === 'on', { owner, signal }), layoutStatus)
+      const options = { owner, withRemoved: args.flag('with-removed'), signal }
+      await print(treeStatusCodec, await client.files.setPublic(word === 'on', options), layoutStatus)
     }
   },
   {

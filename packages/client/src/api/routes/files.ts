@@ -366,13 +366,18 @@ export const fileRoutes = {
   }),
   filesPublic: route('POST', '/files/public', {
     role: 'admin',
-    query: queryOf<{ readonly owner?: string | undefined; readonly isPublic: boolean }>({
+    query: queryOf<{
+      readonly owner?: string | undefined
+      readonly isPublic: boolean
+      readonly withRemoved?: boolean | undefined
+    }>({
       owner: queryOptional('owner', parseOwnerName),
-      isPublic: queryText('public', 'parameter public invalid', parseTruth, String)
+      isPublic: queryText('public', 'parameter public invalid', parseTruth, String),
+      withRemoved: queryFlag('with-removed')
     }),
     answer: objectOf(treeStatusCodec),
     meaning:
-      'Publishes a whole tree with its removed files, or makes it [private](../secure/privacy.md) again. `public` is `true` or `false`.'
+      'Publishes a whole tree with its removed files, or makes it [private](../secure/privacy.md) again. `public` is `true` or `false`. If the default history has files, publishing needs `with-removed`.'
   }),
   filesPublished: route('GET', '/files/published', {
     role: 'admin',

@@ -43,6 +43,16 @@ import { webdavRoutes } from './webdav/routes.ts'
 const withGivesWay = <T extends { readonly untilMs?: number | undefined }>(row: T): T =>
   isSoft(row.untilMs ?? 0) ? { ...row, givesWay: true } : row
 
+/** Nobody has asked for the default history, so a user may believe that its files are gone. */
+async function refuseToPublishHistory(files: FilesApi, owner: string, signal: AbortSignal): Promise<void> {
+  if ((await files.state({ signal })).isPublic) return
+  for await (const { path, untilMs } of files.removed('/', { signal }))
+    if (isSoft(untilMs))
+      throw new BadRequestError(
+        `the tree stays private, because removed files such as ${JSON.stringify(path)} would become public too. Delete them with \`files purge /${owner && ` --owner ${owner}`}\`, or publish them with --with-removed`
+      )
+}
+
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 
 export function fileRoutes(
@@ -176,8 +186,10 @@ export function fileRoutes(
     if (owner !== '') await parts.peer.owners.get(owner, { signal })
     return await parts.peer.trees.setRetention(owner, period === 'default' ? undefined : period, { signal })
   })
-  server.object(routes.filesPublic, async ({ query: { owner = '', isPublic }, signal }) => {
+  server.object(routes.filesPublic, async ({ query: { owner = '', isPublic, withRemoved }, signal }) => {
     if (owner !== '') await parts.peer.owners.get(owner, { signal })
+    if (isPublic && !withRemoved)
+      await refuseToPublishHistory(owner === '' ? parts.peer.files : parts.peer.ofOwner(owner).files, owner, signal)
     return await parts.peer.trees.setPublic(owner, isPublic, { signal })
   })
   server.object(routes.filesPublished, ({ signal }) => parts.peer.trees.published({ signal }))
