@@ -360,7 +360,10 @@ describe('doctor', () => {
     assert.match(judge({}).advice, /^delete 30 B[^;]*files purge --owner alice \/; delete 20 B[^;]*purge \/; .*ipfs gc/)
     assert.match(judge({}, 60).advice, /^delete unpinned blocks \(at least 40 B\)/)
     assert.doesNotMatch(judge({}, 60).advice, /pin purge/)
-    assert.match(judge({ hasTrash: true }, 60).advice, /^empty the trash[^;]*pin purge/)
+    assert.match(
+      judge({ hasTrash: true }, 60).advice,
+      /^delete unpinned blocks with quorate-ctl ipfs gc, and only if[^;]*pin purge/
+    )
     assert.doesNotMatch(judge({ trees: [{ ...trees[0]!, holders: [peerB] }] }).advice, /files purge/)
   })
 

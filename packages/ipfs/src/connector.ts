@@ -98,6 +98,8 @@ export interface RepoStat {
   readonly storageMaxBytes: number
   /** Set if another program has filled the disk: this much must be freed before the limit allows a new block. */
   readonly deficitBytes?: number
+  /** Set while uploads with `whenFull: 'relay'` are open: at most this much of the repository belongs to them. */
+  readonly relayedBytes?: number
 }
 
 /**

@@ -8,13 +8,14 @@ import { after, describe, it } from '../../platform/suite.ts'
 import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
 
 const MB = 1_000_000
+const SECRET = secret()
 const replace = { create: true, truncate: true, parents: true, rawLeaves: true }
 const started: Daemon[] = []
 after(() => cleanUp(started))
 
 async function cluster(envs: readonly NodeJS.ProcessEnv[]): Promise<Daemon[]> {
   await cleanUp(started.splice(0))
-  const shared = { CLUSTER_SECRET: secret() }
+  const shared = { CLUSTER_SECRET: SECRET }
   const peers = await Promise.all(envs.map((env, at) => Daemon.init({ name: `peer${at}`, env: { ...shared, ...env } })))
   started.push(...peers)
   await peers[0]!.start().ready()
@@ -89,6 +90,11 @@ describe('the default history on a full disk', () => {
       await client.files.rm('/other')
       await write(client, '/last', 0.05)
       await write(client, '/again', 8)
+      // A pin gets the room of a removed file too.
+      await client.files.rm('/again')
+      const [added] = await Array.fromAsync(client.add([{ path: 'pinned', content: randomBytes(8 * MB) }]))
+      await client.unpin(added!.cid)
+      await until('the room of the pin is free', () => write(client, '/again', 8))
       if (isOfMachine) return
       // A promise does not give way, and `doctor` names the step that ends it.
       await client.files.keep(3_600_000)
@@ -127,5 +133,23 @@ describe('the default history on a full disk', () => {
       2000
     )
     assert.deepEqual(await removedIn(admin), ['/3'])
+  })
+
+  it('stays for a full storing member', async () => {
+    const [server] = (await cluster([{}])) as [Daemon]
+    const env = { CLUSTER_SECRET: SECRET, CLUSTER_ROLE: 'storing', ...limit(6) }
+    const store = await Daemon.init({ name: 'store', env })
+    started.push(store)
+    await server.stop()
+    await server.start([], { CLUSTER_STORINGPEERS: store.id }).ready()
+    await store.start([], { CLUSTER_TRUSTEDPEERS: server.id, CLUSTER_PEERADDRESSES: server.address }).ready()
+    const admin = server.client
+    assert.equal((await server.ctl('peers', 'allow-private', 'store')).code, 0)
+    for (const at of [1, 2, 3]) await writeAndRemove(admin, `/${at}`, 2.5)
+    await until('the storing member has run out of room', async () => {
+      const statuses = await Array.fromAsync(admin.statusAll())
+      return statuses.some(({ peerMap }) => peerMap[store.id]?.status === 'pin_error')
+    })
+    assert.deepEqual(await removedIn(admin), ['/1', '/2', '/3'])
   })
 })

@@ -30,8 +30,9 @@ export function fullDisks(facts: Facts): Finding[] {
 
 function collecting(bytes: number, hasTrash: boolean): string {
   const amount = bytes === 0 ? '' : ` (at least ${formatBytes(bytes)})`
+  // The bytes may be plain garbage, and a purge cannot be undone.
   return hasTrash
-    ? `empty the trash and delete unpinned blocks${amount} with quorate-ctl pin purge --all and quorate-ctl ipfs gc`
+    ? `delete unpinned blocks with quorate-ctl ipfs gc, and only if that frees too little, empty the trash for good with quorate-ctl pin purge --all and collect again${amount && ` (together at least ${formatBytes(bytes)})`}`
     : `delete unpinned blocks${amount} with quorate-ctl ipfs gc`
 }
 

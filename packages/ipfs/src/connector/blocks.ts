@@ -46,9 +46,10 @@ export interface PutBlocksOptions extends AbortOptions {
   /**
    * What the embedded node does with a block for which it has no room. With `pass-on`, it only sends the block to the
    * nodes in `copyTo`, and fails if none of them takes it. With `reserve`, this node and those nodes store the block
-   * beyond their limits, which is only meant for the few blocks that are needed to remove content.
+   * beyond their limits, which is only meant for the few blocks that are needed to remove content. `relay` is like
+   * `pass-on`, for content that this node will not pin. Its blocks count in `RepoStat.relayedBytes`.
    *
    * @default the call fails with `no-space`
    */
-  readonly whenFull?: 'pass-on' | 'reserve' | undefined
+  readonly whenFull?: 'pass-on' | 'relay' | 'reserve' | undefined
 }

@@ -27,6 +27,8 @@ export interface BlockWriterComponents {
 }
 
 export class BlockWriter {
+  /** See `RepoStat.relayedBytes`. `Uploads` keeps it up to date. */
+  relayedBytes = 0
   readonly #parts: BlockWriterComponents
 
   constructor(components: BlockWriterComponents) {
@@ -37,7 +39,13 @@ export class BlockWriter {
     const { bytes } = this.#parts.blocks
     const storageMaxBytes = this.#parts.limit.bytes(bytes)
     const { deficitBytes } = this.#parts.limit
-    return { repoSizeBytes: bytes, storageMaxBytes, ...(deficitBytes > 0 && { deficitBytes }) }
+    const { relayedBytes } = this
+    return {
+      repoSizeBytes: bytes,
+      storageMaxBytes,
+      ...(deficitBytes > 0 && { deficitBytes }),
+      ...(relayedBytes > 0 && { relayedBytes })
+    }
   }
 
   isErased(cid: CID): boolean {

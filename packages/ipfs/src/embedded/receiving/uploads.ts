@@ -50,7 +50,10 @@ export interface UploadsComponents {
 export class Uploads {
   readonly receipts: Receipts
   readonly #parts: UploadsComponents
-  readonly #uploads = new Map<number, { readonly receipt: Receipt; readonly pusher: BlockPusher }>()
+  readonly #uploads = new Map<
+    number,
+    { readonly receipt: Receipt; readonly pusher: BlockPusher; relayedBytes: number }
+  >()
 
   constructor(components: UploadsComponents) {
     this.#parts = components
@@ -68,11 +71,18 @@ export class Uploads {
     signal: AbortSignal,
     { copyTo = { nodes: [], count: 0 }, whenFull, isPublic }: UploadOptions = {}
   ): Promise<void> {
-    const { blocks, pushTo, publicity } = this.#parts
+    const { blocks, writer, pushTo, publicity } = this.#parts
     const usesReserve = whenFull === 'reserve'
     const receipt = this.receipts.open()
     const pusher = pushTo(copyTo.nodes, uploadId, usesReserve, isPublic)
-    this.#uploads.set(uploadId, { receipt, pusher })
+    const upload = { receipt, pusher, relayedBytes: 0 }
+    this.#uploads.set(uploadId, upload)
+    const countRelayed = (some: Iterable<ReceivedRecord>, sign: 1 | -1): void => {
+      if (whenFull !== 'relay' || this.#uploads.get(uploadId) !== upload) return
+      const size = sign * Iterator.from(some).reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), 0)
+      upload.relayedBytes += size
+      writer.relayedBytes += size
+    }
     if (isPublic === true) publicity.uploads.add(receipt)
     let since = blocks.mark
     const reserved: CID[] = []
@@ -81,11 +91,13 @@ export class Uploads {
       if (usesReserve) reserved.push(...records.map(({ cid }) => cid))
       const refused = new Map<ReceivedRecord, unknown>()
       const ifFull: KeepOptions['ifFull'] = (at, error) => refused.set(records[at]!, error)
+      countRelayed(records, 1)
       await this.keep(records, receipt, {
         isHashed: batch.isHashed,
         usesReserve,
         ifFull: whenFull && !usesReserve ? ifFull : undefined
       })
+      countRelayed(refused.keys(), -1)
       if (refused.size === 0) return pusher.add(records, batch.isTransferable ? batch.bytes : undefined)
       pusher.add(records.filter((record) => !refused.has(record)))
       if (!(await pusher.deliver([...refused.keys()]))) throw refused.values().next().value
@@ -181,6 +193,7 @@ export class Uploads {
     const upload = this.#uploads.get(uploadId)
     if (upload === undefined) return
     this.#uploads.delete(uploadId)
+    this.#parts.writer.relayedBytes -= upload.relayedBytes
     upload.pusher.end()
     this.#parts.publicity.uploads.delete(upload.receipt)
     this.receipts.close(upload.receipt)

@@ -18,7 +18,8 @@ import { rootsOf, type TreeRoots } from '../../state/trees/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 
-export const MAKE_ROOM = 'To make room, use `files rm` or `pin rm`. `quorate-ctl doctor` says what frees the most'
+export const MAKE_ROOM =
+  'To make room, use `files rm` and `files purge`, or `pin rm`. `quorate-ctl doctor` says what frees the most'
 
 export class MissingCopiesError extends ApiError {
   /** The holders that have no copy. */
@@ -49,8 +50,9 @@ export async function sendBlocks(
   const nodes = others.flatMap((one) => ipfsNodeOf(one.id) ?? [])
   // A removal waits for every holder, because a full holder cannot fetch the blocks later.
   const copyTo: BlockCopies = { nodes, count: isRemoval ? nodes.length : Math.min(nodes.length, minimum - 1) }
+  const whenFull = isRemoval ? 'reserve' : holders.includes(id) ? 'pass-on' : 'relay'
   try {
-    return await connector.putBlocks(blocks, { ...call, copyTo, isPublic, whenFull: isRemoval ? 'reserve' : 'pass-on' })
+    return await connector.putBlocks(blocks, { ...call, copyTo, isPublic, whenFull })
   } catch (cause) {
     if (errorCode(cause) !== 'no-space') throw cause
     const more = others.length === 0 ? '' : ', and no other holder has taken the content'

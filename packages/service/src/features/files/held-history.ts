@@ -1,6 +1,6 @@
 /** Finds the default history of the trees that this peer holds, and drops its oldest versions. See `disk-room.ts`. */
 
-import { each, pauseOrThrow } from '@quorate/base'
+import { each, errorMessage, pauseOrThrow } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import { TreeEditError } from '@quorate/ipfs'
 import { editInThread, type ThreadEditor } from '@quorate/ipfs/edit'
@@ -81,13 +81,21 @@ async function sizesOf(parts: HolderParts, record: TreeRecord, signal: AbortSign
   return { ...sizes, softBytes: Math.max(0, sizes.removedBytes - firmBytes) }
 }
 
-/** Lists the trees that this peer should hold. The list is empty if no tree of the cluster has a past. */
+function noteSkipped({ loggerFor }: HolderParts, tree: string, error: unknown, signal: AbortSignal): void {
+  signal.throwIfAborted()
+  loggerFor('files').debug({ tree, error: errorMessage(error) }, 'the history of a tree cannot give way now')
+}
+
+/**
+ * Lists the trees that this peer should hold, except those that cannot be read or measured. The list is empty if no
+ * tree of the cluster has a past.
+ */
 export async function heldTrees(parts: HolderParts, signal: AbortSignal): Promise<readonly HeldTree[]> {
   const { id, link, pins, members } = parts
   const records = await link.list({ signal })
   const held: HeldTree[] = []
   if (records.every(({ outerRoot }) => outerRoot === undefined)) return held
-  await each(records, LOOK_UPS_AT_ONCE, async (listed) => {
+  const look = async (listed: TreeRecord): Promise<void> => {
     let record = listed
     let pin = await pins.get(record.outerRoot ?? record.root)
     // A tree that has changed meanwhile has no pin on that root.
@@ -99,7 +107,10 @@ export async function heldTrees(parts: HolderParts, signal: AbortSignal): Promis
     const { tree, root, outerRoot } = record
     const version = { top: pin.cid, lineage: lineageFor(tree, outerRoot !== undefined), timestampMs: pin.timestampMs }
     held.push({ tree, root, outerRoot, ...version, ...(await sizesOf(parts, record, signal)) })
-  })
+  }
+  await each(records, LOOK_UPS_AT_ONCE, (one) =>
+    look(one).catch((error) => noteSkipped(parts, one.tree, error, signal))
+  )
   return held
 }
 
@@ -132,7 +143,8 @@ async function oldestVersions(parts: HolderParts, trees: readonly HeldTree[], si
  * Drops the oldest versions of the trees, until they have shrunk by `bytes` or their oldest buckets are gone. The trees
  * are measured after each step, because the version of a sync frees only a small part of its size.
  *
- * The changes name their versions. So if several holders are full at the same time, they all drop the same ones.
+ * The changes name their versions. So if several holders are full at the same time, they all drop the same ones. A
+ * tree that cannot commit is left out.
  *
  * @param onStep - called after each change
  * @returns the trees that have changed
@@ -157,9 +169,18 @@ export async function dropHeldHistory(
     }
     for (const [held, some] of Map.groupBy(step, ({ of }) => of)) {
       const removed = some.map(({ place }) => ({ op: 'rm', path: place, force: true }) as const)
-      await filesOf(parts, held.tree).send({ removed, isRewrite: true }, { signal })
-      onStep()
-      freed.set(held, Math.max(0, held.removedBytes - (await measure(parts, held.tree, signal)).removedBytes))
+      try {
+        await filesOf(parts, held.tree).send({ removed, isRewrite: true }, { signal })
+        onStep()
+        freed.set(held, 0)
+        freed.set(held, Math.max(0, held.removedBytes - (await measure(parts, held.tree, signal)).removedBytes))
+      } catch (error) {
+        noteSkipped(parts, held.tree, error, signal)
+        // The next round sees what the changes so far have freed.
+        if (freed.size > 0) return [...freed.keys()]
+        const others = withHistory.filter((one) => one !== held)
+        return await dropHeldHistory(parts, others, bytes, { signal, onStep })
+      }
     }
     left = freed.values().reduce((rest, one) => rest - one, bytes)
   }

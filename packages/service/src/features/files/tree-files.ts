@@ -1,7 +1,15 @@
 /** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, Deadline, errorCode, errorMessage, FairSlots, fallbackOn } from '@quorate/base'
+import {
+  type AbortOptions,
+  Deadline,
+  errorCode,
+  errorMessage,
+  FairSlots,
+  fallbackOn,
+  pauseOrThrow
+} from '@quorate/base'
 import { listShares } from '@quorate/client'
 import {
   type AddedOutput,
@@ -64,6 +72,8 @@ const SOURCE_MS = 60_000
 const FRESH_MS = 20
 /** How long a client without a majority waits for a server to name the last version that it knows. */
 const LAST_KNOWN_MS = 3000
+/** How long the holders get to unpin a version whose history was dropped, before a refused write is tried again. */
+const UNPIN_MS = 2000
 /** A request keeps the list of a folder's versions in memory, so each owner gets only a few at a time. */
 const histories = new FairSlots(Number.POSITIVE_INFINITY, 4)
 /** A purge compares folders for as long as it runs, so only a few owners purge at a time. */
@@ -110,7 +120,11 @@ export class TreeFiles implements FilesApi {
       // The change that drops history for this one may have waited behind it. An empty change waits for that.
       const after = await this.#sendOnce({ isRewrite: true }, revision, call).catch(() => undefined)
       if (after === undefined || after.revision === revision) throw error
-      return await this.#sendOnce(change, after.revision, call)
+      return await this.#sendOnce(change, after.revision, call).catch(async (again: unknown) => {
+        if (errorCode(again) !== 'disk-full') throw again
+        await pauseOrThrow(UNPIN_MS, signalOf(call))
+        return await this.#sendOnce(change, after.revision, call)
+      })
     }
   }
 
