@@ -93,7 +93,7 @@ describe('the default history on a full disk', () => {
       // A pin gets the room of a removed file too.
       await client.files.rm('/again')
       const [added] = await Array.fromAsync(client.add([{ path: 'pinned', content: randomBytes(8 * MB) }]))
-      await client.unpin(added!.cid)
+      await client.unpin(added!.cid!)
       await until('the room of the pin is free', () => write(client, '/again', 8))
       if (isOfMachine) return
       // A promise does not give way, and `doctor` names the step that ends it.

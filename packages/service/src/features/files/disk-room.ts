@@ -56,6 +56,8 @@ export class DiskRoom {
   readonly #tasks = new Tasks()
   /** The size of each tree's past before the collection that has just run. */
   #before: ReadonlyMap<string, number> | undefined
+  /** How much had to go according to the round that noted `#before`. */
+  #neededBytes = 0
   /** True if a caller has stopped waiting for the last round. The next collection then counts as its repeat. */
   #hasStalled = false
   /** The roots that the last drop has replaced, until they are seen to be unpinned. */
@@ -126,7 +128,10 @@ export class DiskRoom {
     const { tracker, connector, loggerFor } = this.#parts
     const before = isRepeat ? this.#before : undefined
     this.#before = undefined
-    const { trees, bytes, lagging, repoSizeBytes = 0 } = await this.#survey(signal, before)
+    const { trees, bytes: neededBytes, lagging, repoSizeBytes = 0 } = await this.#survey(signal, before)
+    // Another collection may be running, and the repository is larger while that copies blocks.
+    const bytes = before === undefined ? neededBytes : Math.min(neededBytes, this.#neededBytes)
+    this.#neededBytes = neededBytes
     if (bytes === 0 && !trees.some(({ tree, removedBytes }) => removedBytes < (before?.get(tree) ?? 0))) {
       // If no tree has a past any more, the list is empty.
       if (before === undefined || trees.length > 0) return false
