@@ -57,10 +57,13 @@ export class BlockCounts implements Totals {
   #previous = new Map<string, Entry>()
   #writing: Promise<void> | undefined
   #isInParts: boolean
+  /** True while the index has no entry of a new table. */
+  #isEmpty: boolean
 
   constructor(init: BlockCountsInit) {
     this.#init = init
     this.#isInParts = init.totals === undefined
+    this.#isEmpty = init.totals === undefined
     this.blocks = init.totals?.blocks ?? 0
     this.bytes = init.totals?.bytes ?? 0
   }
@@ -123,12 +126,16 @@ export class BlockCounts implements Totals {
 
   /** Returns the index changes that have not been written yet. The previous batch must be in the index by then. */
   take(): Change[] {
+    const isNew = this.#isEmpty
+    this.#isEmpty = false
     const changes: Change[] = []
     for (const [name, { stored, value }] of this.#changed) {
       // Most links of a changed folder are counted up for the new version, and down again for the old one.
       if (value === stored) continue
       const key = this.#init.prefix + name
-      changes.push(value === '' ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(value, 'latin1') })
+      changes.push(
+        value === '' ? { type: 'del', key } : { type: 'put', key, value: Buffer.from(value, 'latin1'), isNew }
+      )
     }
     this.#previous = this.#changed
     this.#changed = new Map()
@@ -165,7 +172,7 @@ export class BlockCounts implements Totals {
     const { index, prefix } = this.#init
     const known = this.#previous.get(name)
     if (known !== undefined) return known.value
-    const value = index.get(prefix + name)
+    const value = this.#isEmpty ? undefined : index.get(prefix + name)
     return value === undefined ? '' : Buffer.from(value).toString('latin1')
   }
 }

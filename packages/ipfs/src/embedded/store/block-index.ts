@@ -27,15 +27,15 @@ const PAGE_ENTRIES = 512
 const FEW_KEYS = 64
 /** Work on many small blocks fills the heap with garbage. The heap is checked after this many changes. */
 const CHANGES_PER_GARBAGE_CHECK = 4096
-/** The limit of `#absent`. It is more than the number of new entries that usually wait to be written. */
-const MAX_ABSENT_KEYS = 32_768
+/** The limit of `#known`. It is more than the number of new entries that usually wait to be written. */
+const MAX_KNOWN_KEYS = 32_768
 /** No supported hash function has a longer multihash. Longer keys come from requests, and are not remembered. */
 const MAX_HASH_BYTES = 72
 const BINARY = { keyEncoding: 'view' } as const
 
-/** A change of the index. Keys are latin1 strings. */
+/** A change of the index. Keys are latin1 strings. `isNew` saves a look-up if the index cannot have the key yet. */
 export type Change =
-  | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
+  | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array; readonly isNew?: boolean }
   | { readonly type: 'del'; readonly key: string }
 
 export type IndexEntry = readonly [key: string, value: Uint8Array]
@@ -84,8 +84,11 @@ export class BlockIndex {
   /** The value of `lastPack` that was read from disk when the index was opened. */
   lastPackAtStart = 0
   readonly #database: LevelDatastore['db']
-  /** Keys that `find` has not found. A new block is looked up once, and not again to store and to write it. */
-  readonly #absent = new Set<string>()
+  /**
+   * What `find` has found, as latin1, or null for a key that is absent. A new block is looked up once, and not again to
+   * store and to write it. The two roots of a tree's version share the look-ups of their walks.
+   */
+  readonly #known = new Map<string, string | null>()
   #sum = 0
   #uncheckedChanges = 0
 
@@ -114,14 +117,15 @@ export class BlockIndex {
     return value && decodePlace(value)
   }
 
-  /** Like `get`, for an entry about the block with the given `blockKey`. It remembers that an entry is absent. */
+  /** Like `get`, for an entry about the block with the given `blockKey`. It remembers the result. */
   find(prefix: string, key: string): Uint8Array | undefined {
     const whole = prefix + key
-    const value = this.#absent.has(whole) ? undefined : this.get(whole)
-    if (value !== undefined) return value
-    if (this.#absent.size >= MAX_ABSENT_KEYS) this.#absent.clear()
-    if (key.length <= MAX_HASH_BYTES) this.#absent.add(whole)
-    return undefined
+    const known = this.#known.get(whole)
+    if (known !== undefined) return known === null ? undefined : bytesOf(known)
+    const value = this.get(whole)
+    if (this.#known.size >= MAX_KNOWN_KEYS) this.#known.clear()
+    if (key.length <= MAX_HASH_BYTES) this.#known.set(whole, value === undefined ? null : textOf(value))
+    return value
   }
 
   /**
@@ -139,10 +143,11 @@ export class BlockIndex {
   async write(changes: readonly Change[]): Promise<void> {
     const database = this.#database
     const latest = new Map(changes.map((change) => [change.key, change.type === 'put' ? change.value : undefined]))
+    const fresh = new Set(changes.flatMap((change) => (change.type === 'put' && change.isNew ? change.key : [])))
     const write = async (): Promise<void> => {
       const keys = latest
         .keys()
-        .filter((text) => !this.#absent.has(text))
+        .filter((text) => !fresh.has(text) && this.#known.get(text) !== null)
         .map(bytesOf)
         .toArray()
       const before =
@@ -163,7 +168,7 @@ export class BlockIndex {
       this.#sum = (this.#sum + added) >>> 0
     }
     await writeSafely(database, (latest.size + 1) * CHANGE_BYTES, write).finally(() => {
-      for (const key of latest.keys()) this.#absent.delete(key)
+      for (const key of latest.keys()) this.#known.delete(key)
     })
     await flushDriveCache(database.location)
     this.#uncheckedChanges += latest.size

@@ -78,7 +78,7 @@ export class LeafNotes {
   codecOf(key: string): number | undefined {
     const waiting = this.#next.get(key) ?? this.#last.get(key)
     if (waiting !== undefined) return waiting
-    const value = this.#index.get(PREFIX + key)
+    const value = this.#index.find(PREFIX, key)
     return value?.length === 2 ? value[0]! | (value[1]! << 8) : undefined
   }
 
