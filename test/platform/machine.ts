@@ -11,6 +11,11 @@ export class Machine {
   bytesPerMs = Infinity
   /** The machines that its packets do not reach. They are delivered when the machine is removed from this set. */
   readonly unreachable = new Set<Machine>()
+  /**
+   * The machines that its packets of more than 1,400 bytes do not reach, as on a VPN with a wrong MTU. A connection
+   * stalls at its first large write to such a machine, until the machine is removed from this set.
+   */
+  readonly losesLargePacketsTo = new Set<Machine>()
   /** The mean time of a sync. */
   syncMs = 1
   /** The share of its writes and syncs that fail with EIO. */

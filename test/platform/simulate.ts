@@ -126,6 +126,28 @@ export async function simulate<T>(
 /** Returns the machine of a daemon. Its fields inject faults. */
 export const machineOf = ({ folder }: { readonly folder: string }): Machine => kernel.machine(folder)
 
+/**
+ * Makes the links between a machine and the `others` lose large packets.
+ *
+ * @param direction - as seen from `machine`
+ * @returns a function that repairs the links
+ */
+export function loseLargePackets(
+  machine: Machine,
+  others: readonly Machine[],
+  direction: 'out' | 'in' | 'both' = 'both'
+): () => void {
+  const far = others.filter((other) => other !== machine)
+  const links = [
+    ...(direction === 'in' ? [] : far.map((other) => [machine, other] as const)),
+    ...(direction === 'out' ? [] : far.map((other) => [other, machine] as const))
+  ]
+  for (const [from, to] of links) from.losesLargePacketsTo.add(to)
+  return () => {
+    for (const [from, to] of links) from.losesLargePacketsTo.delete(to)
+  }
+}
+
 /** Gives the machines a round trip of 80 ms, and lets the time pass in which their peers measure it. */
 export async function moveApart(daemons: readonly { readonly folder: string }[]): Promise<void> {
   const near = daemons.map(machineOf).filter(({ latencyMs }) => latencyMs < 20)

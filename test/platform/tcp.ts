@@ -18,6 +18,8 @@ const WINDOW_BYTES = 512 * 1024
 const RETRANSMIT_MS = 200
 /** Only whole multiples take time on a limited uplink, because the size of a TLS handshake differs between runs. */
 const BILLED_BYTES = 4096
+/** The largest write that fits into a packet of 1,400 bytes, after the headers of IP and TCP. */
+const SMALL_WRITE_BYTES = 1400 - 52
 export const LOOPBACK = '127.0.0.1'
 
 export interface Listener {
@@ -51,12 +53,19 @@ export function resetConnections(to: readonly Machine[]): void {
     if (machine === kernel.current.machine && to.includes(socket.remoteMachine!)) socket.receiveReset()
 }
 
+interface Packet {
+  readonly bytes: number
+  /** A reset or a window update is no part of the stream, so it does not wait for a lost segment. */
+  readonly isControl: boolean
+  readonly arrive: () => void
+}
+
 /** One direction of a connection. Its packets arrive in order, or wait. */
 class Wire {
   readonly #from: Machine
   readonly #to: Machine
   readonly #lane = new Lane()
-  readonly #waiting: (() => void)[] = []
+  #waiting: Packet[] = []
   readonly #bootCount: number
 
   constructor(from: Machine, to: Machine) {
@@ -65,7 +74,7 @@ class Wire {
     this.#bootCount = from.bootCount
   }
 
-  send(bytes: number, arrive: () => void): void {
+  send(bytes: number, arrive: () => void, isControl = false): void {
     const [from, to] = [this.#from, this.#to]
     let delayMs = kernel.jitter(from === to ? 0.05 : from.latencyMs + to.latencyMs)
     if (from !== to) {
@@ -73,15 +82,26 @@ class Wire {
       from.busyUntilMs = Math.max(from.busyUntilMs, kernel.nowMs) + (bytes - (bytes % BILLED_BYTES)) / from.bytesPerMs
       delayMs += from.busyUntilMs - kernel.nowMs + from.delayMs + to.delayMs
     }
-    this.#lane.after(delayMs, 'packet', () => this.#waiting.push(arrive) === 1 && this.#deliver(), null)
+    const packet = { bytes, isControl, arrive }
+    this.#lane.after(delayMs, 'packet', () => this.#waiting.push(packet) === 1 && this.#deliver(), null)
+  }
+
+  sendControl(arrive: () => void): void {
+    this.send(0, arrive, true)
   }
 
   #deliver(): void {
     // After a power failure, the sender knows nothing of its earlier connections.
     if (this.#from.bootCount !== this.#bootCount) return
-    if (this.#from.unreachable.has(this.#to) || !this.#to.isOn)
-      kernel.after(RETRANSMIT_MS, 'retransmit', () => this.#deliver(), null)
-    else for (const arrive of this.#waiting.splice(0)) arrive()
+    if (!this.#from.unreachable.has(this.#to) && this.#to.isOn) {
+      const packets = this.#waiting
+      const losesLarge = this.#from.losesLargePacketsTo.has(this.#to)
+      const lostAt = losesLarge ? packets.findIndex(({ bytes }) => bytes > SMALL_WRITE_BYTES) : -1
+      const stalled = lostAt < 0 ? [] : packets.splice(lostAt)
+      this.#waiting = stalled.filter(({ isControl }) => !isControl)
+      for (const { arrive } of [...packets, ...stalled.filter(({ isControl }) => isControl)]) arrive()
+    }
+    if (this.#waiting.length > 0) kernel.after(RETRANSMIT_MS, 'retransmit', () => this.#deliver(), null)
   }
 }
 
@@ -197,7 +217,7 @@ export class TcpSocket extends Duplex {
     const onRoom = other.#onRoom
     if (onRoom === undefined || other.#isDraining || other.#unreadBytes >= WINDOW_BYTES) return
     other.#isDraining = true
-    this.#wire!.send(0, () =>
+    this.#wire!.sendControl(() =>
       other.#event('drain', () => {
         other.#onRoom = undefined
         other.#isDraining = false
@@ -221,7 +241,7 @@ export class TcpSocket extends Duplex {
   #receive(bytes: Buffer): void {
     const other = this.#other!
     if (this.#isClosed)
-      return void new Wire(this.#thread.machine, other.#thread.machine).send(0, () => other.receiveReset())
+      return void new Wire(this.#thread.machine, other.#thread.machine).sendControl(() => other.receiveReset())
     this.#event('data', () => {
       this.bytesRead += bytes.length
       this.#heldBytes += bytes.length
@@ -263,7 +283,7 @@ export class TcpSocket extends Duplex {
     sockets().delete(this)
     this.unref()
     const other = this.#other
-    if (other !== undefined && (isReset || other.#unreadBytes > 0)) this.#wire!.send(0, () => other.receiveReset())
+    if (other !== undefined && (isReset || other.#unreadBytes > 0)) this.#wire!.sendControl(() => other.receiveReset())
     else this.#sendEnd()
   }
 
