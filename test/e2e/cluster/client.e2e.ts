@@ -176,7 +176,7 @@ describe('a client of three servers', () => {
     // The address has the wrong peer ID, so the join fails while gossip reaches the nodes that it remembers. A member's
     // ID would not do, because the join would use the connection that gossip has opened to that member.
     const wrong = servers[1]!.address.replace(servers[1]!.id, STRANGER)
-    assert.equal(await client.start(['--bootstrap', wrong]).exited(), 1, client.log)
+    assert.equal(await client.start(['--server', '--bootstrap', wrong]).exited(), 1, client.log)
     assert.match(client.log, /cannot join a cluster/)
     assert.match(await listed(client), / client$/)
     await client.start().ready()
@@ -228,9 +228,10 @@ describe('a client of three servers', () => {
   })
 
   it('is listed in its new role once the cluster has accepted it', async () => {
-    await client.start(['--client', '--bootstrap', servers[0]!.address]).ready()
-    await client.stop()
     await client.start(['--bootstrap', servers[0]!.address]).ready()
+    await until('it is listed as a client again', async () => (await listed(client)) === 'alive client')
+    await client.stop()
+    await client.start(['--server', '--bootstrap', servers[0]!.address]).ready()
     await until('it is listed as a server', async () => (await listed(client)) === 'alive server')
   })
 })

@@ -238,7 +238,7 @@ describe('a cluster that lost its majority', () => {
     const [first, second] = daemons as [Daemon, Daemon, Daemon]
     const { code, stderr } = await recover(first, ['--peers', second.id, '--yes'])
     assert.equal(code, 1)
-    assert.match(stderr, /name the peers that are left with --peers, this one among them/)
+    assert.match(stderr, /name the servers that are left with --peers, this one among them/)
     const nonsense = await recover(first, ['--peers', `${first.id},nonsense`, '--yes'])
     assert.equal(nonsense.code, 1)
     assert.match(nonsense.stderr, /Cannot recover a cluster with "nonsense": it is no peer ID/)

@@ -2,12 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { rm } from 'node:fs/promises'
+import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { simulate } from '../../platform/simulate.ts'
-import { untilStatus } from '../support/content.ts'
-import { bootstrapCluster, type Daemon, run, until } from '../support/daemon.ts'
+import { inlineCid, untilStatus } from '../support/content.ts'
+import { bootstrap, bootstrapCluster, Daemon, initPeers, run, until } from '../support/daemon.ts'
+import { invitedSettings } from '../support/invited.ts'
 
 const KEEP = { env: { CLUSTER_KEEPREMOVED: '24h' } }
 
@@ -67,6 +69,107 @@ it('reports, adopts and releases the pins of a lost cluster, and deletes none by
     assert.deepEqual(await listed(), [])
     for (const cid of [wanted, fresh]) await untilStatus([peer], cid, 'pinned')
     assert.doesNotMatch((await peer.ctl('doctor')).stdout, /no reason/)
+  })
+})
+
+async function recover({ programs, folder, id }: Daemon): Promise<void> {
+  const { code, stderr } = await run(programs.service, ['--config', folder, 'recover', '--yes', '--peers', id])
+  assert.equal(code, 0, stderr)
+}
+
+const unexplainedAt = async ({ client }: Daemon, { id }: Daemon): Promise<string[]> =>
+  (await Array.fromAsync(client.unexplainedPins())).flatMap(({ peer, pin }) => (peer === id && pin?.cid) || [])
+
+it('keeps the roles and the lost writes of a client and a storing member through two recoveries', async () => {
+  await simulate(1, async () => {
+    const [first, second, behind, client] = (await initPeers(4)) as [Daemon, Daemon, Daemon, Daemon]
+    await bootstrap([first, second, behind])
+    await client.start(['--client', '--bootstrap', first.address]).ready()
+    const [invitation] = /quorate-join_\S+/.exec((await first.ctl('peers', 'invite', '--store-only')).stdout)!
+    const { env, ports } = await invitedSettings({ CLUSTER_PEERNAME: 'store' })
+    const store = await Daemon.join('store', await mkdtemp(join(tmpdir(), 'quorate-e2e-')), invitation, env, ports)
+    await store.ready()
+    await first.client.admit(store.id, { storing: 'counted' })
+    await first.client.files.write('/a', Buffer.from('old'), { create: true })
+    await untilStatus([behind], await add(first), 'pinned')
+    await behind.stop()
+    const addAt = async (holder: Daemon, server: Daemon): Promise<string> => {
+      const options = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [holder.id] }
+      const cid = await until(`${holder.name} gets a pin`, async () => {
+        const { pin } = await server.client.allocation(await add(server, options))
+        return pin.allocations.includes(holder.id) && pin.cid
+      })
+      await untilStatus([holder], cid, 'pinned')
+      return cid
+    }
+    const [ofClient, ofStore] = [await addAt(client, first), await addAt(store, first)]
+    await first.client.files.write('/a', Buffer.from('new'), { truncate: true })
+    const { root } = await first.client.files.status()
+    await untilStatus([client], root, 'pinned')
+    for (const one of [store, first, second]) await one.stop('SIGKILL')
+
+    // The client keeps running, and the storing member starts without --bootstrap. Neither may follow the new cluster.
+    await recover(behind)
+    await behind.start().ready()
+    // The new log must pass the index that the client has seen, or the server would refuse the client for that reason.
+    for (let count = 0; count < 30; count++) await behind.client.pin(inlineCid(count))
+    store.start()
+    const advice = `quorate-service daemon --bootstrap ${behind.address}`
+    for (const one of [client, store]) await until(`${one.name} names the command`, () => one.log.includes(advice))
+    await assert.rejects(client.client.allocation(ofClient), { message: /has moved to cluster/ })
+    const rejoin = async (): Promise<void> => {
+      for (const one of [client, store]) {
+        await one.stop()
+        await one.start(['--bootstrap', behind.address]).ready()
+      }
+      await new Promise((resolve) => setTimeout(resolve, 5000))
+      await behind.client.repoGc()
+    }
+    await rejoin()
+    assert.match((await behind.ctl('members')).stdout, /^peer4 .* alive +client/m)
+    assert.match(
+      (await behind.ctl('doctor')).stdout,
+      /peer4 keeps \d pins.*store keeps 1 pin|store keeps 1 pin.*peer4 keeps/s
+    )
+
+    await behind.stop()
+    await cp(behind.folder, `${behind.folder}-copy`, { recursive: true })
+    await behind.start().ready()
+    const later = await addAt(client, behind)
+    await behind.stop()
+    await rm(behind.folder, { recursive: true })
+    await cp(`${behind.folder}-copy`, behind.folder, { recursive: true })
+    await rm(`${behind.folder}-copy`, { recursive: true })
+    await recover(behind)
+    await behind.start().ready()
+    await rejoin()
+    const kept = await unexplainedAt(behind, client)
+    for (const cid of [ofClient, root, later]) assert.ok(kept.includes(cid), `${cid} is not among ${kept}`)
+    assert.deepEqual(await unexplainedAt(behind, store), [ofStore])
+    const adopted = await behind.ctl('pin', 'unexplained', '--adopt', '--all')
+    assert.equal(adopted.code, 0, adopted.stderr)
+    for (const cid of [ofClient, ofStore, root, later]) await untilStatus([behind], cid, 'pinned')
+    assert.equal((await behind.ctl('cat', `${root}/a`)).stdout, 'new')
+  })
+})
+
+it('keeps the content of writes that the recovered server itself has lost', async () => {
+  await simulate(1, async () => {
+    const [peer] = (await bootstrapCluster(1)) as [Daemon]
+    const [state, older] = [join(peer.folder, 'state'), join(peer.folder, 'older')]
+    await add(peer)
+    await peer.stop()
+    await cp(state, older, { recursive: true })
+    await peer.start().ready()
+    const cid = await add(peer)
+    await new Promise((resolve) => setTimeout(resolve, 5000))
+    await peer.stop()
+    for (const lost of [state, join(peer.folder, 'raft')]) await rm(lost, { recursive: true })
+    await cp(older, state, { recursive: true })
+    await recover(peer)
+    await peer.start().ready()
+    await new Promise((resolve) => setTimeout(resolve, 5000))
+    assert.deepEqual(await unexplainedAt(peer, peer), [cid])
   })
 })
 

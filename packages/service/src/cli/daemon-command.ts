@@ -127,8 +127,7 @@ function roleOf(
     [dev, ', which stays on this machine', autoJoin, ', which announces the node to others'],
     [joins, ', which joins a cluster', single, ', which starts one'],
     [expect, ', which waits for other servers', single, ', which starts a cluster alone'],
-    [joins, ', which joins a cluster', expect, ', which forms one'],
-    [joins, ', which joins a cluster at once', server, ', which waits for one; name the other node with --join']
+    [joins, ', which joins a cluster', expect, ', which forms one']
   ] as const
   for (const [one, about, other, reason] of conflicts)
     if (one !== false && other !== false) throw new UsageError(`cannot use ${one}${about}, with ${other}${reason}`)

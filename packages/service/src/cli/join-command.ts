@@ -31,7 +31,8 @@ export async function prepareJoin(
   folder: string,
   invitation: string,
   io: CommandIo,
-  given: readonly ConfigSetting[] = []
+  given: readonly ConfigSetting[] = [],
+  isClient = false
 ): Promise<readonly string[]> {
   const secretOption = given.find(({ key }) => key.name === 'cluster.secret')?.option
   if (secretOption !== undefined)
@@ -73,7 +74,7 @@ export async function prepareJoin(
   await new PeerstoreFile((await loadConfig(folder, io.env)).cluster.peerstoreFile).add(addresses.slice(0, 1))
   const [answered] = addresses
   io.err(
-    `joining through ${answered}. If this fails, repeat it: quorate-service daemon --bootstrap ${addresses.join()}\n`
+    `joining through ${answered}. If this fails, repeat it: quorate-service daemon ${isClient ? '--client ' : ''}--bootstrap ${addresses.join()}\n`
   )
   return addresses
 }

@@ -195,7 +195,7 @@ function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
         const options = await read(parsed, false)
         if (options.dev === true) throw new UsageError('cannot use --dev with an invitation: it runs one server alone')
         const { prepareJoin } = await import('./join-command.ts')
-        const bootstrap = await prepareJoin(options.folder, parsed.invitation, io, options.settings)
+        const bootstrap = await prepareJoin(options.folder, parsed.invitation, io, options.settings, options.client)
         await run({ ...options, bootstrap })
       }
     )

@@ -7,6 +7,7 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import { StartError } from '@quorate/config/errors'
 import type { FolderPosition, RecoverFolder } from '../cluster/bootstrap/recover.ts'
+import { folderLayout } from '../node/data-folder/paths.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
 import { withLockedFolder } from './locked-folder.ts'
 
@@ -40,7 +41,16 @@ export async function runRecover(init: RecoverArguments, io: CommandIo): Promise
     const awaited = awaitedOf(init.peers, id, position)
     io.out(describeLoss(position, [id, ...awaited]))
     if (!init.yes && !(await questions.confirm('A new cluster will be created from the data of this server.'))) return 1
-    const { clusterId } = await recover(at, awaited)
+    const { clusterId } = await recover(at, awaited, async () => {
+      const { disownLostWrites } = await import('../pins/tracker/lost-writes.ts')
+      const { createLogging } = await import('../node/telemetry/logger.ts')
+      const hasLostEntries = position.damage !== undefined || position.group.quarantined !== undefined
+      await disownLostWrites(
+        folderLayout(init.folder).tracker,
+        hasLostEntries,
+        createLogging({ levels: 'warn', format: 'text' }).logger('pintracker')
+      )
+    })
     io.out(`Done. What was here is in ${dataFolder}.old.0.\n${nextSteps(clusterId, id)}`)
     return 0
   })
@@ -60,7 +70,7 @@ function awaitedOf(
   const peers = named.map(canonicalPeerId)
   if (!peers.includes(id)) {
     throw new StartError(
-      `Cannot recover a cluster without this peer: name the peers that are left with --peers, this one among them, which is ${id}`
+      `Cannot recover a cluster without this peer: name the servers that are left with --peers, this one among them, which is ${id}`
     )
   }
   const awaited = [...new Set(peers)].filter((peer) => peer !== id)
@@ -69,7 +79,7 @@ function awaitedOf(
   const strangers = damage === undefined ? awaited.filter((peer) => !known.includes(peer)) : []
   if (strangers.length > 0) {
     throw new StartError(
-      `Cannot recover a cluster with ${strangers.join(', ')}: its members are ${known.join(', ')}. Name those that are left; any other peer joins afterwards`
+      `Cannot recover a cluster with ${strangers.join(', ')}: its members are ${known.join(', ')}. Name the servers that are left; clients and other peers join afterwards`
     )
   }
   return awaited
@@ -123,7 +133,7 @@ const nextSteps = (clusterId: string, id: string): string =>
   [
     `The cluster is ${clusterId} now, and this peer is its only voter. Start it:`,
     '  quorate-service daemon',
-    'Then start each other peer. It backs up its old data and copies the state from this one:',
+    'Then start each other peer, also each client. It keeps its role and its content, and backs up its other data:',
     `  quorate-service daemon --bootstrap <address of this peer>/p2p/${id}`,
     ''
   ].join('\n')

@@ -380,6 +380,7 @@ async function* changed(
  */
 export async function runStateCleanup(folder: string, force: boolean, io: CommandIo): Promise<void> {
   const { backUpData } = await import('../cluster/bootstrap/back-up-data.ts')
+  const { readClientFile } = await import('../node/data-folder/client-file.ts')
   const { removeMembership } = await import('../node/data-folder/group-file.ts')
   await withLockedFolder(folder, io, async (config, questions) => {
     const what =
@@ -390,9 +391,12 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
     // The membership file is deleted last. If the command is interrupted earlier, the peer can still return to its
     // cluster.
     await removeMembership(folder)
+    const isClient = (await readClientFile(folder).catch(() => undefined)) !== undefined
     io.err(
       `${backup === undefined ? 'There was nothing to clean up.' : `What was here is in ${backup}.`} ` +
-        'The peer begins with an empty pinset: alone, or with --bootstrap in the cluster of another peer. ' +
+        (isClient
+          ? 'The peer stays a client. With --bootstrap, it joins the cluster of another peer. '
+          : 'The peer begins with an empty pinset: alone, or with --bootstrap in the cluster of another peer. ') +
         'If it is still a member of its old cluster, it returns there.\n'
     )
     const { saveKeysOfBackup } = await import('../cluster/bootstrap/old-names.ts')

@@ -101,7 +101,7 @@ export class Follower {
   }
 
   async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {
-    const { rpc, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
+    const { rpc, link, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
     const request = {
       // For 0.26.0: it refuses a client without this flag.
       takesTokenChanges: true,
@@ -110,10 +110,14 @@ export class Follower {
     const receivers = this.#parts.receivers()
     let isFirst = true
     try {
-      for await (const row of rpc.stream(server, rpcMethods.cluster.follow, request, {
-        signal,
-        timeoutMs: SILENCE_MS
-      })) {
+      const { rows, first } = await link.askChecked(server, signal, async (_server, signal) => {
+        const stream = rpc.stream(server, rpcMethods.cluster.follow, request, { signal, timeoutMs: SILENCE_MS })
+        const rows = stream[Symbol.asyncIterator]()
+        return { rows, first: await rows.next() }
+      })
+      await using _rows = { [Symbol.asyncDispose]: async () => void (await rows.return?.()) }
+      for (let item = first; item.done !== true; item = await rows.next()) {
+        const row = item.value
         if (isFirst) logger.info({ server }, 'connected to a server')
         for (const receiver of receivers) receiver.receive(row)
         isFirst = false

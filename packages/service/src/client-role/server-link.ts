@@ -17,6 +17,7 @@ import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../clus
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { CallPolicy } from '../cluster/rpc/relayed.ts'
 import { FeatureOffError } from '../state/feature-levels.ts'
+import { OtherClusterError, type SameCluster } from './same-cluster.ts'
 
 /** Default for how long a call keeps trying servers. It is much longer than a leader election takes. */
 const FIND_SERVER_MS = 10_000
@@ -28,6 +29,8 @@ export interface ServerLinkComponents {
   /** Returns the servers that the client knows. */
   readonly servers: () => readonly PeerIdString[]
   readonly logger: Logger
+  /** @default no server is checked */
+  readonly sameCluster?: Pick<SameCluster, 'beforeRequest' | 'afterResponse'>
   /**
    * Returns a random number in [0, 1).
    *
@@ -77,6 +80,7 @@ export function isOfServer(error: unknown): boolean {
     case 'RpcUnreachableError':
     case 'RpcTimeoutError':
     case ServerChangedError.name:
+    case OtherClusterError.name:
       return true
     case 'RpcRefusedError':
       return code !== 'too-large'
@@ -109,7 +113,9 @@ function throwIfFinal(error: unknown): void {
  * useful than a timeout of another server.
  */
 const moreTelling = (earlier: unknown, latest: unknown): unknown =>
-  [latest, earlier].find((error) => (error as Error | undefined)?.name === 'RpcRemoteError') ?? latest
+  [latest, earlier].find(
+    (error) => error instanceof OtherClusterError || (error as Error | undefined)?.name === 'RpcRemoteError'
+  ) ?? latest
 
 export class ServerLink {
   readonly #parts: ServerLinkComponents
@@ -234,8 +240,26 @@ export class ServerLink {
   /** Makes one attempt. An attempt at the current server is aborted when the client switches to another server. */
   async #attempt<T>(server: PeerIdString, signal: AbortSignal | undefined, ask: Ask<T>): Promise<T> {
     const limits = [signal, server === this.#order[0] ? this.#inUse.signal : undefined]
-    const answer = await ask(server, AbortSignal.any(limits.filter((one) => one !== undefined)))
+    const answer = await this.askChecked(server, AbortSignal.any(limits.filter((one) => one !== undefined)), ask)
     this.answered(server)
+    return answer
+  }
+
+  /**
+   * Calls `ask` once, and returns its answer only if the server belongs to this client's cluster.
+   *
+   * @throws {OtherClusterError} if it does not. A stream that `ask` has opened is then aborted
+   */
+  async askChecked<T>(server: PeerIdString, signal: AbortSignal, ask: Ask<T>): Promise<T> {
+    const { sameCluster } = this.#parts
+    if (sameCluster === undefined) return await ask(server, signal)
+    await sameCluster.beforeRequest(server, signal)
+    const discarded = new AbortController()
+    const answer = await ask(server, AbortSignal.any([signal, discarded.signal]))
+    await sameCluster.afterResponse(server, signal).catch((error: unknown) => {
+      discarded.abort(error)
+      throw error
+    })
     return answer
   }
 

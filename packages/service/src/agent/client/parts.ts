@@ -3,6 +3,7 @@
  * its reads and writes to a server instead (`client-role/`).
  */
 
+import { peerIdFromString } from '@libp2p/peer-id'
 import { errorMessage, retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { ClusterHealth, Member, PinRecordReader, Servers } from '@quorate/ports'
@@ -16,6 +17,7 @@ import { Follower } from '../../client-role/follower.ts'
 import { relay } from '../../client-role/relay.ts'
 import { RemotePins } from '../../client-role/remote-pins.ts'
 import { remoteServers } from '../../client-role/remote-servers.ts'
+import { SameCluster } from '../../client-role/same-cluster.ts'
 import { Seen, type ServerCalls, serverCalls } from '../../client-role/server-calls.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
@@ -195,7 +197,13 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
   const servers = (): readonly PeerIdString[] => [
     ...new Set([...members.servers(), ...pool.serversIn(init.clusterId).map((server) => server.id)])
   ]
-  const link = new ServerLink({ rpc: network.rpc, servers, logger: logger('cluster') })
+  const stopped = parts.adopt(new AbortController(), (controller) => controller.abort())
+  const connectionsTo = (server: PeerIdString) => network.libp2p.getConnections(peerIdFromString(server))
+  const sameCluster = new SameCluster(
+    { rpc: network.rpc, connectionsTo, logger: logger('cluster'), signal: stopped.signal },
+    init.clusterId
+  )
+  const link = new ServerLink({ rpc: network.rpc, servers, sameCluster, logger: logger('cluster') })
   const onGossip = pool.gossip.follow((peer, member) => {
     if (member?.role !== 'server') return
     if (member.status === 'alive') void addressBook.learn({ id: peer, addresses: member.addresses })

@@ -1,7 +1,7 @@
 /** Implements `AuditApi`, by asking the members that hold pins. It also answers the same calls from other members. */
 
 import { type AbortOptions, errorMessage, slicesOf } from '@quorate/base'
-import { BadRequestError, type CidString, type PeerIdString } from '@quorate/client/api'
+import { BadRequestError, type CidString, type PeerIdString, parseCid } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { AuditApi, Members, Pins, PinTracker, TrashApi } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
@@ -11,9 +11,12 @@ import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import { pinnedAt } from '../../pins/copies/ask.ts'
 import { holdersIn } from '../../pins/holders.ts'
 
+/** A storing member is not trusted, and could otherwise send a list without an end. */
+const MAX_STORING_ROWS = 100_000
+
 export interface AuditComponents {
   readonly members: Members
-  readonly pins: Pick<Pins, 'refresh'>
+  readonly pins: Pick<Pins, 'refresh' | 'get'>
   readonly tracker: Pick<PinTracker, 'unexplained' | 'releaseUnexplained'>
   readonly connector: IpfsConnector
   readonly rpc: PeerRpc
@@ -22,8 +25,6 @@ export interface AuditComponents {
 
 export function auditOperations(parts: AuditComponents, id: PeerIdString, refuseIfReadOnly: () => void): AuditApi {
   const { members, tracker, connector, rpc, trash } = parts
-  // What a storing member reports is not trusted, and nothing depends on it.
-  const holders = () => holdersIn(members).filter(({ storing }) => storing === undefined)
 
   async function* listHere(call: AbortOptions) {
     for await (const roots of tracker.unexplained(call)) {
@@ -40,11 +41,20 @@ export function auditOperations(parts: AuditComponents, id: PeerIdString, refuse
 
   return {
     async *unexplained(call = {}) {
-      for (const { id: peer, peername, status } of holders()) {
+      for (const { id: peer, peername, status, storing } of holdersIn(members)) {
         try {
           if (status !== 'alive') throw new Error('it is not running')
           const pages = peer === id ? listHere(call) : rpc.stream(peer, rpcMethods.tracker.unexplained, null, call)
-          for await (const page of pages) for (const pin of page) yield { peer, peername, pin, error: '' }
+          let count = 0
+          for await (const page of pages) {
+            count += Math.max(1, page.length)
+            if (storing !== undefined && count > MAX_STORING_ROWS)
+              throw new Error(`it lists more than ${MAX_STORING_ROWS} pins. Adopt or release these, and ask again`)
+            // Adopting changes a pin, so a storing member must not be able to name one that the cluster has.
+            for (const pin of page)
+              if (storing === undefined || (await parts.pins.get(parseCid(pin.cid))) === undefined)
+                yield { peer, peername, pin, error: '' }
+          }
         } catch (error) {
           call.signal?.throwIfAborted()
           yield { peer, peername, error: errorMessage(error) }
@@ -54,13 +64,15 @@ export function auditOperations(parts: AuditComponents, id: PeerIdString, refuse
 
     async release(peer, cids, call = {}) {
       refuseIfReadOnly()
-      if (!holders().some((one) => one.id === peer)) throw new BadRequestError(`${peer} is no member that holds pins`)
+      if (!holdersIn(members).some((one) => one.id === peer))
+        throw new BadRequestError(`${peer} is no member that holds pins`)
       const request = { cids: [...cids] }
       return await (peer === id ? releaseHere(cids, call) : rpc.call(peer, rpcMethods.tracker.release, request, call))
     },
 
     async *lackingRetained(call = {}) {
-      const alive = holders().filter(({ status }) => status === 'alive')
+      // The copies of storing members are not relied on.
+      const alive = holdersIn(members).filter(({ status, storing }) => status === 'alive' && storing === undefined)
       for await (const page of trash.list({ cids: [], all: true }, call)) {
         const kept = page.filter(
           ({ pin, keptUntilMs = 0 }) => pin.type === 'pin' && !clusterClock.hasPassed(keptUntilMs)

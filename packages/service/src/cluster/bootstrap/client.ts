@@ -88,8 +88,16 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
   }
   if (!found.joined) await refuseKeyOfMember(context, found.servers)
   // A client that returns to its old cluster keeps its data. It then still knows which pins it holds, and can delete
-  // the ones that were removed in the meantime.
-  if (!found.joined && found.clusterId !== stored?.clusterId) await backUpData(config, log)
+  // the ones that were removed in the meantime. No other cluster may remove those pins. That includes a recovered
+  // cluster, which counts this peer as joined, but may have lost writes.
+  if (found.clusterId !== stored?.clusterId) {
+    const backup = await backUpData(config, stored === undefined ? log : undefined)
+    if (stored !== undefined && backup !== undefined)
+      log.warn(
+        { clusterId: found.clusterId, backup },
+        'this peer joins another cluster, and keeps the content that this cluster does not pin. To list it: quorate-ctl pin unexplained'
+      )
+  }
   return found
 }
 

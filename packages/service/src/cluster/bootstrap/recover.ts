@@ -102,14 +102,20 @@ export async function examine(at: RecoverFolder): Promise<FolderPosition> {
  * Turns the data of this peer into a new cluster. Nothing is changed if one of the errors below is thrown.
  *
  * @param awaited - the other peers that are expected to rejoin
+ * @param onPrepared - called when the new data is ready, before it replaces the old data
  * @returns the group record of the new cluster
  * @throws {StartError} if the folder has no consensus data
  * @throws {RaftStartError} if the log and the state are inconsistent
  */
-export async function recover(at: RecoverFolder, awaited: readonly string[]): Promise<Group> {
+export async function recover(
+  at: RecoverFolder,
+  awaited: readonly string[],
+  onPrepared?: () => Promise<void>
+): Promise<Group> {
   const work = join(at.folder, PREPARING)
   try {
     await prepare(at, awaited, work)
+    await onPrepared?.()
   } catch (error) {
     await rm(work, { recursive: true, force: true })
     throw error

@@ -29,12 +29,12 @@ export function startMode(
 }
 
 /**
- * Returns whether the node starts as a client. A peer that was a client stays a client, unless it is told to join or to
- * start a cluster as a server.
+ * Returns whether the node starts as a client. A peer that was a client stays a client, unless it is told to be a server or
+ * to start a cluster. `--bootstrap` names only the cluster to join, and not a role.
  */
 export async function isClient(config: ServiceConfig, options: RunDaemonOptions): Promise<boolean> {
   const { dataFolder, bootstrapExpect } = config.consensus.raft
   if (options.client || config.cluster.role !== 'server') return true
-  if (options.bootstrap.length > 0 || options.bootstrapSingle || options.server || bootstrapExpect > 0) return false
+  if (options.bootstrapSingle || options.server || (bootstrapExpect > 0 && options.bootstrap.length === 0)) return false
   return (await readClientFile(config.folder)) !== undefined && (await readGroup(dataFolder)) === undefined
 }

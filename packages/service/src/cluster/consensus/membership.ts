@@ -194,7 +194,7 @@ export class Membership {
     if (this.isClient(peer)) {
       throw new ApiError(
         'bad-request',
-        `cannot add peer ${nameOfPeer(peer)} as a server, because it runs as a client. Stop it, and start it without --client and with --bootstrap <address of a server>`
+        `cannot add peer ${nameOfPeer(peer)} as a server, because it runs as a client. Stop it, and start it with --server instead of --client, and with --bootstrap <address of a server>`
       )
     }
     const advice = 'The members are as before. To let a peer join, start it with --bootstrap <address of a member>'

@@ -39,7 +39,7 @@ export class ClusterFilter {
     if (theirs === undefined || ours === undefined || theirs === ours) return undefined
     const advice =
       role === 'client'
-        ? 'To move a client to the other cluster, stop it, remove its file client.json, and start it with --join <address>'
+        ? 'To move a client to the other cluster, stop it, and start it with --bootstrap <address>. It keeps its content'
         : 'To move a server to the other cluster, stop it, remove its folder raft, and start it with --server --join <address>. Its pins are not moved'
     return `${name} (${peerId}) is in cluster ${theirs}, and this group is cluster ${ours}. Two clusters cannot be merged. ${advice}`
   }

@@ -52,10 +52,10 @@ import {
 const OPERATION_PREFIX = '/o/'
 const HELD_PREFIX = '/h/'
 const KEPT_PREFIX = '/k/'
-const VERSION_PREFIX = '/v/'
+export const VERSION_PREFIX = '/v/'
 const SCHEDULE_KEY = '/m/schedule'
 const COUNTS_KEY = '/m/counts'
-const ID_KEY = '/m/id'
+export const ID_KEY = '/m/id'
 /** On Linux, this file contains a random ID that changes at every boot. */
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 const MAX_RECENT = 500
