@@ -84,10 +84,23 @@ export interface DagFetch {
 
 /** The result of verifying a node's copy of a pin. */
 export interface PinCheck {
-  /** True if the node has the pin, and every block was read and matches its hash. */
+  /** True if every block was read and matches its hash, and the node has the pin unless `isVersion` was set. */
   readonly isWhole: boolean
   /** The reason why verification failed. Empty if `isWhole` is true. */
   readonly detail: string
+  /** Set if a version lacks blocks and its pin has ended, so that a collection may have deleted them. */
+  readonly isReplaced?: true
+}
+
+/** The content that `verifyPin` checks. */
+export interface CheckedRoot extends PinRoot {
+  /**
+   * Marks one version of a DAG that changes. Its pin may end during the check, so the caller must make sure that the
+   * node has pinned a version afterwards.
+   */
+  readonly isVersion?: boolean | undefined
+  /** A version whose check has ended with `isReplaced`. The leaves that were intact then are not read again. */
+  readonly continues?: CidString | undefined
 }
 
 /** Garbage collection starts when the repository reaches this fraction of its size limit. Kubo has the same default. */
@@ -131,7 +144,7 @@ export interface IpfsConnector extends Startable {
    * node drops damaged blocks and then reports the pin as absent, so that `pin` repairs it. Kubo keeps the damaged
    * blocks and the pin until its operator runs `ipfs repo verify --heal`.
    */
-  verifyPin?(pin: PinRoot, options?: AbortOptions): Promise<PinCheck>
+  verifyPin?(pin: CheckedRoot, options?: AbortOptions): Promise<PinCheck>
   /** Resolves a path such as `/ipfs/<cid>/a/b` or `/ipns/…` to the CID that it points to. */
   resolve(path: string, options?: AbortOptions): Promise<CidString>
   /**

@@ -5,6 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createClient, type QuorateClient } from '@quorate/client'
+import { machineOf } from '../../platform/simulate.ts'
 import { after, before, describe, it } from '../../platform/suite.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from '../support/daemon.ts'
 
@@ -73,6 +74,27 @@ describe('a tree that keeps changing', () => {
     await ctl(drained, 'ipfs', 'gc')
     assert.equal(await ctl(drained, 'files', 'read', '/kept'), 'content of /kept')
   })
+
+  for (const [copies, command] of [
+    [1, 'drain'],
+    [-1, 'rm']
+  ] as const)
+    it(`lets "peers ${command}" end although it changes faster than its holders answer (${copies} copies)`, async () => {
+      const [{ client }, , leaving] = peers as [Daemon, Daemon, Daemon]
+      for (const { id } of peers) await client.peerUndrain(id)
+      // Only the leaving peer can take the tree while the others are drained.
+      if (copies === 1) for (const { id } of peers.slice(0, 2)) await ctl(peers[0]!, 'peers', 'drain', id)
+      for (const { id } of peers) await client.peerUndrain(id)
+      await client.files.setCopies(copies)
+      // A call of the leaving peer takes longer than a write to the other peers.
+      for (const peer of peers) machineOf(peer).latencyMs = peer === leaving ? 200 : 10
+      const signal = AbortSignal.timeout(30_000)
+      const api = leaving.client
+      if (command === 'rm') return await during(busy, () => api.peerRemove(leaving.id, { signal }))
+      const steps = await during(busy, () => Array.fromAsync(api.peerDrain(leaving.id, { signal })))
+      assert.deepEqual(steps.at(-1), { allocated: 0, kept: 0, stuck: 0 })
+      for (const peer of peers) machineOf(peer).latencyMs = 0.1
+    })
 
   it('is restored into a new cluster, beside the files that are there, and only once', async () => {
     await cleanUp(peers)

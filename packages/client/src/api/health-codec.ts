@@ -61,7 +61,9 @@ const drainProgress = {
    * Number of removed pins whose content is retained because of `cluster.keep_removed`, and which no other peer has
    * yet. They are included in `kept`. Absent if there are none.
    */
-  removed: s.optional(s.omitEmpty(s.integer))
+  removed: s.optional(s.omitEmpty(s.integer)),
+  /** What the drain is waiting for, as text for people. Absent if it is not known. */
+  waitsFor: s.optional(s.omitEmpty(s.text))
 }
 /** The progress of draining a peer. It is complete when `allocated` and `kept` are 0. */
 export interface DrainProgress extends s.Shape<typeof drainProgress> {}

@@ -17,11 +17,11 @@ import { routes } from '@quorate/client/api'
 import { type CommandEntry, lazy } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { layoutRaftLeader, layoutRaftPeer } from '../layout.ts'
+import { layoutRaftLeader, layoutRaftPeer, printable } from '../layout.ts'
 import { printPeers } from '../views.ts'
 
-const layoutDrain = ({ allocated, kept, stuck, removed = 0 }: DrainProgress): string =>
-  `${allocated} pins to move, ${kept} copies kept until others are confirmed${removed === 0 ? '' : ` (${removed} of removed pins)`}${stuck === 0 ? '' : `, ${stuck} pins that no other peer can take`}`
+const layoutDrain = ({ allocated, kept, stuck, removed = 0, waitsFor }: DrainProgress): string =>
+  `${allocated} pins to move, ${kept} copies kept until others are confirmed${removed === 0 ? '' : ` (${removed} of removed pins)`}${stuck === 0 ? '' : `, ${stuck} pins that no other peer can take`}${waitsFor ? `: ${printable(waitsFor)}` : ''}`
 
 const steps: Readonly<Record<RebalanceProgress['step'], string>> = {
   collecting: 'deleting blocks that no pin needs',

@@ -9,6 +9,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
   BlockSearch,
+  CheckedRoot,
   DagFetch,
   HeldPins,
   IpfsBlock,
@@ -22,7 +23,7 @@ import type {
 } from '../connector.ts'
 import { type BlockStream, blocksIn } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
-import { checkDag, requirePin } from '../dag/dag-check.ts'
+import { DagChecks } from '../dag/dag-check.ts'
 import { isLeafCodec } from '../dag/links.ts'
 import { Pace } from '../embedded/store/pace.ts'
 import { peerOf } from '../embedded/transport/ip-network.ts'
@@ -100,6 +101,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly #attempts = new Map<CidString, AbortController>()
   /** The root that was last pinned for each lineage. */
   readonly #lastVersions = new BoundedMap<string, CidString>(MAX_LINEAGES)
+  readonly #checks = new DagChecks()
   readonly #uploads: UploadPins
   readonly #shared: SharedPins
   /**
@@ -339,18 +341,13 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
    * Checks that all blocks of a pin are present and intact. The blocks are hashed here, because by default Kubo does
    * not verify a block when it reads it.
    */
-  async verifyPin({ cid, mode }: PinRoot, options?: AbortOptions): Promise<PinCheck> {
+  async verifyPin(pin: CheckedRoot, options?: AbortOptions): Promise<PinCheck> {
     const readIntact = async (block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
       const bytes = await this.#readStored(block, signal)
       return bytes && matchesCid(block, bytes) ? bytes : undefined
     }
-    const check = await checkDag({
-      root: parseCid(cid),
-      mode,
-      readIntact,
-      signal: options?.signal ?? this.#stopped.signal
-    })
-    return requirePin(check, mode, await this.pinLsCid(cid, options))
+    const heldMode = () => this.pinLsCid(pin.cid, options)
+    return await this.#checks.check(pin, { readIntact, heldMode, signal: options?.signal ?? this.#stopped.signal })
   }
 
   async hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean> {

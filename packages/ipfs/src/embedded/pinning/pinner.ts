@@ -11,9 +11,17 @@
 
 import { Deadline, invariant, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { IpfsPinOptions, Lease, LeaseEnd, PinCheck, PinPrivacy, PinProgress } from '../../connector.ts'
+import type {
+  CheckedRoot,
+  IpfsPinOptions,
+  Lease,
+  LeaseEnd,
+  PinCheck,
+  PinPrivacy,
+  PinProgress
+} from '../../connector.ts'
 import { assertHashKnown, blockKey, builtInBytes, parseCid, unpackCid } from '../../dag/cids.ts'
-import { checkDag, requirePin } from '../../dag/dag-check.ts'
+import { DagChecks } from '../../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../../dag/links.ts'
 import type { NodeSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
@@ -82,6 +90,7 @@ export interface PinnerComponents {
 export class Pinner {
   readonly #parts: PinnerComponents
   readonly #turns: LineageTurns
+  readonly #checks = new DagChecks()
 
   constructor(components: PinnerComponents) {
     this.#parts = components
@@ -335,18 +344,15 @@ export class Pinner {
    * Implements `IpfsConnector.verifyPin`: checks that all blocks of a pin are present and intact. A pin that fails the
    * check is reported as not pinned from then on.
    */
-  async verify({ cid, mode }: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+  async verify(pin: CheckedRoot, signal: AbortSignal): Promise<PinCheck> {
     const { blocks, pins, onPinsLost } = this.#parts
-    const root = parseCid(cid)
+    const root = parseCid(pin.cid)
     const readIntact = (block: CID): Promise<Uint8Array | undefined> =>
       despiteBusyDisks(() => blocks.readIntact(block), signal)
-    const check = await checkDag({ root, mode, readIntact, signal })
     // Mark the pin as incomplete now, instead of waiting for the background check of all pins that follows the loss of
     // a block. The caller may pin the CID again at once to repair it, before that check has finished.
-    if (!check.isWhole && [mode, 'recursive'].includes(pins.get(root) ?? '')) {
-      await pins.markIncomplete(root).finally(onPinsLost)
-    }
-    return requirePin(check, mode, pins.get(root))
+    const onDamaged = (): Promise<void> => pins.markIncomplete(root).finally(onPinsLost)
+    return await this.#checks.check(pin, { readIntact, heldMode: () => pins.get(root), onDamaged, signal })
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type {
+  CheckedRoot,
   Discard,
   DiskInit,
   LargestQuery,
@@ -96,7 +97,7 @@ export const calls = {
     const modes = await node.pins.getMany(cids.split(' '))
     return modes.map((mode) => mode?.[0] ?? '-').join('')
   },
-  verifyPin: ({ node, signal }, pin: PinRoot) => node.pinner.verify(pin, signal),
+  verifyPin: ({ node, signal }, pin: CheckedRoot) => node.pinner.verify(pin, signal),
   sizes: ({ node }, pins: readonly PinRoot[]) => node.sizes.get(pins),
   largest: ({ node, signal }, query: LargestQuery) => node.sizes.largest(query, signal),
   lacks: ({ node }, pins: readonly PinRoot[]) => node.gate.lacks(pins),

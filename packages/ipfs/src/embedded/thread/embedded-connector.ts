@@ -94,7 +94,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
       // long array.
       return Array.from(await thread.ask('pinLsMany', [cids.join(' ')], options), (letter) => modeLetters[letter])
     },
-    verifyPin: ({ cid, mode }, options) => thread.call('verifyPin', [{ cid, mode }], { signal: options?.signal }),
+    verifyPin: ({ cid, mode, isVersion, continues }, options) =>
+      thread.call('verifyPin', [{ cid, mode, isVersion, continues }], { signal: options?.signal }),
     async findNear(cids, options) {
       if (cids.length === 0) return []
       const near = await thread.ask('findNear', [cids.join(' ')], options)

@@ -131,7 +131,7 @@ export function createHolder(
       reasonToKeep: (cid, signal, waitedMs, removed) => {
         const sinceMs = performance.now() - waitedMs
         return keepsUnless(
-          (pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal),
+          (pin, _signal, tree) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal, tree),
           cid,
           signal,
           removed

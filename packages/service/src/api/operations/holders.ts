@@ -12,6 +12,7 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { memberIn } from '../../pins/holders.ts'
 import { latestRoot } from '../../pins/placement/latest-root.ts'
+import { MAX_DETAIL_LENGTH } from '../../pins/tracker/copy-checks.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
 import { dagBytes } from './dag-size.ts'
@@ -75,20 +76,25 @@ export class Holders {
    * before this call.
    */
   async keptCopies(peer: PeerIdString, call: AbortOptions): Promise<number> {
+    return (await this.removals(peer, call)).count
+  }
+
+  /** Like `keptCopies`, and also returns why one of the copies is still kept. */
+  async removals(peer: PeerIdString, call: AbortOptions): Promise<{ count: number; reason?: string | undefined }> {
     const { pins, rpc, tracker } = this.#parts
-    if (peer !== this.#init.id) {
-      return (await rpc.call(peer, rpcMethods.tracker.removals, null, { ...call, timeoutMs: REMOVALS_TIMEOUT_MS }))
-        .count
-    }
+    if (peer !== this.#init.id)
+      return await rpc.call(peer, rpcMethods.tracker.removals, null, { ...call, timeoutMs: REMOVALS_TIMEOUT_MS })
     await pins.allFollowed(call)
-    let count = 0
+    let [count, reason] = [0, '']
     for await (const page of tracker.statusPages(UNPINS, call))
-      for (const { record } of page) {
+      for (const { record, copy } of page) {
         // A holder of a busy tree always has old versions to remove. They are not copies that have moved away.
         const latest = await this.latestRoot(decodePin(record).pin, call)
-        if (latest === undefined || !concerns(latest, memberIn(this.#parts.members, peer))) count++
+        if (latest !== undefined && concerns(latest, memberIn(this.#parts.members, peer))) continue
+        count++
+        reason ||= copy.error
       }
-    return count
+    return reason === '' ? { count } : { count, reason: reason.slice(0, MAX_DETAIL_LENGTH) }
   }
 
   /** Returns the pin of the current root of the tree that `pin` is a version of, or undefined for any other pin. */
@@ -163,9 +169,7 @@ export class Holders {
   /** Registers the RPC methods that other members call. */
   #answerPeers(): void {
     const { rpc, connector } = this.#parts
-    rpc.handle(rpcMethods.tracker.removals, async (_request, { signal }) => ({
-      count: await this.keptCopies(this.#init.id, { signal })
-    }))
+    rpc.handle(rpcMethods.tracker.removals, (_request, { signal }) => this.removals(this.#init.id, { signal }))
     rpc.handle(rpcMethods.ipfs.repoStat, (_request, { signal }) => connector.repoStat({ signal }))
     rpc.handle(rpcMethods.ipfs.pinSizes, async ({ cids }, { signal }) => ({
       bytes: await this.#pinSizesHere(cids, { signal })

@@ -81,14 +81,21 @@ export function peerOperations(components: PeerOperationsComponents, init: PeerO
       refuseWhilePaused(`move the pins of ${nameOfPeer(peer)}`)
       await servers.drain(peer, true, options)
       const isDown = !(await answers(components, init.id, peer, options))
+      let removals: Awaited<ReturnType<Holders['removals']>> = { count: 0 }
+      const handOver = init.handOver?.(peer, isDown)
       yield* watchDrain(
         {
           members,
           pins,
           // Do not wait for a peer that is down to remove its copies. It removes them when it is back.
-          keptCopies: async (call) => (isDown ? 0 : await holders.keptCopies(peer, call)),
+          async keptCopies(call) {
+            if (!isDown) removals = await holders.removals(peer, call)
+            return removals.count
+          },
+          whyKept: () => removals.reason,
           statuses: (call) => status.all({ local: false, filter: undefined }, call),
-          handOver: init.handOver?.(peer, isDown)
+          handOver,
+          trees: handOver
         },
         peer,
         options

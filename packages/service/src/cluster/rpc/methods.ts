@@ -80,7 +80,12 @@ const checkRequest = z.object({
    */
   reason: z.enum(['move', 'upload', 'shard', 'removed', 'peek']),
   /** The result of an earlier check or fetch is reused if it finished at most this long before the call. */
-  withinMs: count
+  withinMs: count,
+  /**
+   * Set if the CID is a version of a tree. Any version from the time `fromMs` on may stand in for it, because a busy
+   * tree has a new root before the call arrives.
+   */
+  tree: z.object({ lineage: z.string().max(64), fromMs: count }).optional()
 })
 /**
  * The result of checking a copy. After `checking` or `fetching`, the calling peer should ask again. `unread` means that
@@ -242,7 +247,7 @@ export const rpcMethods = {
      * Returns the number of copies that the peer still has to remove, taking into account every change that was
      * committed before the call.
      */
-    removals: unary('Tracker.removals', 'member', nothing, { count }),
+    removals: unary('Tracker.removals', 'member', nothing, { count, reason: z.string().max(1024).optional() }),
     /**
      * Lists the status of copies in a compact form for long lists: each row is a page with many pins.
      *

@@ -8,6 +8,7 @@ import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
+import { siblingLineage } from '../../state/pins/marks.ts'
 
 /** The calls that ask a member about its copy of a pin. The member may be this peer. */
 export interface CopyCalls {
@@ -21,6 +22,30 @@ export interface CopyCalls {
  */
 export type CheckQuery = Omit<CheckRequest, 'withinMs'> & { readonly sinceMs: number }
 
+/** The versions of a tree that may stand in for the root in a request. */
+export type TreeVersions = NonNullable<CheckRequest['tree']>
+
+/** A pin has the time of its version rounded down to this unit. */
+export const PIN_TIME_MS = 1000
+
+/** Returns the versions of a tree that are certainly newer than the version with this time. */
+export const versionsAfter = (lineage: string, timestampMs: number): TreeVersions => ({
+  lineage,
+  fromMs: Math.ceil(timestampMs) + PIN_TIME_MS
+})
+
+/** Asks whether a holder has completed a root of a tree, or a version that may stand in for it. No block is read. */
+export const peekAtTree = (
+  calls: CopyCalls,
+  peer: PeerIdString,
+  cid: CidString,
+  tree: TreeVersions,
+  options: AbortOptions
+): Promise<CheckAnswer> =>
+  askCheck(calls, peer, { cid, mode: 'recursive', reason: 'peek', sinceMs: performance.now(), tree }, options)
+
+export const isComplete = ({ state }: CheckAnswer): boolean => state === 'intact' || state === 'unread'
+
 /**
  * Asks one peer to verify its copy. Every error, including a refusal of the call, is returned as the state `failed`, so
  * this rejects only if the signal is aborted.
@@ -28,12 +53,12 @@ export type CheckQuery = Omit<CheckRequest, 'withinMs'> & { readonly sinceMs: nu
 export async function askCheck(
   { checkAt }: CopyCalls,
   peer: PeerIdString,
-  { cid, mode, reason, sinceMs }: CheckQuery,
+  { cid, mode, reason, sinceMs, tree }: CheckQuery,
   options: AbortOptions
 ): Promise<CheckAnswer> {
   const withinMs = Math.ceil(Math.max(0, performance.now() - sinceMs))
   try {
-    return await checkAt(peer, { cid, mode, reason, withinMs }, options)
+    return await checkAt(peer, { cid, mode, reason, withinMs, ...(tree && { tree }) }, options)
   } catch (error) {
     options.signal?.throwIfAborted()
     return { state: 'failed', detail: errorMessage(error) }
@@ -71,7 +96,9 @@ export async function confirmCopy(
 ): Promise<UnconfirmedCopy | undefined> {
   let pending: UnconfirmedCopy | undefined
   let failed: UnconfirmedCopy = { isPending: false, reason: 'no other peer holds it' }
-  for (const peer of inOrderFor(question.cid, holders)) {
+  // All versions of a tree have the same order. Otherwise each new root would start a check on another holder.
+  const subject = question.tree === undefined ? question.cid : siblingLineage(question.tree.lineage, 'files')
+  for (const peer of inOrderFor(subject, holders)) {
     const { state, detail } = await askCheck(calls, peer, question, options)
     if (state === 'intact') return undefined
     if (state === 'checking') return { isPending: true, reason: `${nameOfPeer(peer)} is reading its copy` }

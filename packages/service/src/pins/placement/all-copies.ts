@@ -9,11 +9,17 @@
 import { type AbortOptions, each } from '@quorate/base'
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import type { PinsetReader } from '@quorate/ports'
-import { confirmMovedCopy, type UnconfirmedCopy } from '../copies/checked-copy.ts'
+import {
+  confirmMovedCopy,
+  isComplete,
+  peekAtTree,
+  type TreeVersions,
+  type UnconfirmedCopy
+} from '../copies/checked-copy.ts'
 import { memberIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
-import { askAboutLatest } from './latest-root.ts'
+import { askAboutLatest, comingVersions } from './latest-root.ts'
 
 const CONCURRENT_PINS = 8
 
@@ -57,9 +63,13 @@ export async function confirmAllCopies(
   }
   const parts = { ...components, checkAt }
   const sinceMs = performance.now()
+  /** Every attempt asks for the same versions, so that a holder that lags behind a busy tree reaches them. */
+  const trees = new WeakMap<Pin, TreeVersions>()
 
   async function confirmPin(listed: Pin): Promise<UnconfirmedCopy | undefined> {
-    const ofTree = await askAboutLatest(lookUp, listed, options, confirm)
+    const coming = trees.get(listed) ?? (await comingVersions(lookUp, listed, options))
+    if (coming !== undefined) trees.set(listed, coming)
+    const ofTree = await askAboutLatest(lookUp, listed, options, (latest) => confirm(latest, coming))
     if (ofTree !== undefined) return ofTree
     // Read the pin again, because it may have moved since it was listed. If it was removed, the check of the trash
     // covers it.
@@ -67,13 +77,14 @@ export async function confirmAllCopies(
     return pin && (await confirm(pin))
   }
 
-  async function confirm(pin: Pin): Promise<UnconfirmedCopy | undefined> {
+  async function confirm(pin: Pin, tree?: TreeVersions): Promise<UnconfirmedCopy | undefined> {
     const { cid } = pin
     if (pin.type === 'meta-pin') return undefined
     const holders = stayingPeers(members, lost).filter((peer) => concerns(pin, memberIn(members, peer)))
-    const open = await confirmMovedCopy(parts, holders, { cid, mode: pin.mode, sinceMs }, options)
+    const open = await confirmMovedCopy(parts, holders, { cid, mode: pin.mode, sinceMs, tree }, options)
     if (open !== undefined) return { ...open, reason: `${cid} has no checked copy on another peer: ${open.reason}` }
     if (!holders.includes(successor)) return undefined
+    if (tree !== undefined && isComplete(await peekAtTree(components, successor, cid, tree, options))) return undefined
     const { status } = await statusAt(successor, cid, options)
     return status === 'pinned' ? undefined : { isPending: true, reason: `${cid} is ${status} on its replacement` }
   }

@@ -13,7 +13,14 @@ import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/clien
 import type { KeptLookUp, Retention } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { LINEAGE, lineageOf } from '../../state/pins/marks.ts'
-import { type CopyCalls, confirmMovedCopy } from '../copies/checked-copy.ts'
+import {
+  type CopyCalls,
+  confirmMovedCopy,
+  isComplete,
+  peekAtTree,
+  type TreeVersions,
+  versionsAfter
+} from '../copies/checked-copy.ts'
 import { onlyStores } from '../holders.ts'
 import { concerns, type Peer } from '../tracker/decide.ts'
 import type { LastVersions } from '../tracker/last-versions.ts'
@@ -23,7 +30,7 @@ import { askAboutLatest } from './latest-root.ts'
 const ASK_TIMEOUT_MS = 5_000
 const LAST_VERSION = 'this is the last complete version of a tree on this peer, and is kept until it has a newer one'
 
-export interface CopiesConfirmedComponents {
+export interface CopiesConfirmedComponents extends CopyCalls {
   readonly id: PeerIdString
   /** Returns this peer as a member. @default it may hold private content */
   readonly member?: () => Peer
@@ -43,15 +50,16 @@ export interface CopiesConfirmedComponents {
    * @default there are no storing members
    */
   readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
-  readonly statusAt: CopyCalls['statusAt']
-  readonly versions: Pick<LastVersions, 'lineagesOf' | 'advance' | 'roomFor'>
+  readonly versions: Pick<LastVersions, 'lineagesOf' | 'of' | 'advance' | 'roomFor'>
   /** Returns the size of a pin as another holder has measured it, or undefined if none reports it. */
   readonly sizeOf: (pin: Pin, options: AbortOptions) => Promise<number | undefined>
   /**
    * The last check before this peer's copy is removed. It runs once all holders report the pin as pinned. Returns a
    * reason to keep this peer's copy if no holder has verified the blocks of its own copy yet.
+   *
+   * @param tree - for a root of a tree, the versions that are newer than this peer's copy
    */
-  readonly unchecked: (pin: Pin, signal: AbortSignal) => Promise<string | undefined>
+  readonly unchecked: (pin: Pin, signal: AbortSignal, tree?: TreeVersions) => Promise<string | undefined>
 }
 
 const isOwn = ({ id, member }: CopiesConfirmedComponents, pin: Pin): boolean => concerns(pin, member?.() ?? id)
@@ -122,7 +130,13 @@ async function reasonIn(
     return await askAboutLatest(lookUp, removed, { signal }, async (latest) =>
       latest.type === 'meta-pin' || (holdsPins && isOwn(components, latest))
         ? undefined
-        : await reasonToAwaitHolders(components, latest, limited, signal)
+        : await reasonToAwaitHolders(
+            components,
+            latest,
+            limited,
+            signal,
+            versionsAfter(lineageOf(removed)!, removed.timestampMs)
+          )
     )
   // The root of sharded content (`meta-pin`) has no holders. If this peer has a copy of that CID, the copy is left over
   // from an earlier pin, so it is treated like the copy of a removed pin.
@@ -144,21 +158,25 @@ async function reasonToKeepVersion(
 ): Promise<string | undefined> {
   const { holdsPins, versions, sizeOf, unchecked } = components
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
-  if (!holdsPins || !isOwn(components, latest)) return await reasonToAwaitHolders(components, latest, limited, signal)
+  const newer = versionsAfter(lineage, (versions.of(lineage) ?? latest).timestampMs)
+  if (!holdsPins || !isOwn(components, latest))
+    return await reasonToAwaitHolders(components, latest, limited, signal, newer)
   if (await versions.advance(lineage, latest, { signal })) return undefined
   // A peer without room for both versions gives up the older one, but only if the current one would then fit.
   const roomBytes = await versions.roomFor(lineage, latest.cid, { signal })
   if (roomBytes === undefined || ((await sizeOf(latest, { signal })) ?? 0) > roomBytes) return LAST_VERSION
-  return await unchecked(latest, signal)
+  return await unchecked(latest, signal, newer)
 }
 
 /** Returns why this peer must keep its copy of a pin that has moved to other peers, or undefined if it need not. */
 async function reasonToAwaitHolders(
-  { id, statusAt, unchecked, storingOf = () => undefined }: CopiesConfirmedComponents,
+  components: CopiesConfirmedComponents,
   pin: Pin,
   limited: AbortSignal,
-  signal: AbortSignal
+  signal: AbortSignal,
+  tree?: TreeVersions
 ): Promise<string | undefined> {
+  const { id, statusAt, unchecked, storingOf = () => undefined } = components
   // If all new holders are storing members, a peer that is not a storing member keeps its copy. Storing members are not
   // trusted, because they could report copies that they do not have.
   if (storingOf(id) === undefined && pin.allocations.length > 0 && pin.allocations.every(storingOf))
@@ -168,12 +186,14 @@ async function reasonToAwaitHolders(
       .filter((peer) => storingOf(peer) !== 'uncounted')
       .map(async (peer) => {
         const answer = await statusAt(peer, pin.cid, { signal: limited }).catch(() => undefined)
-        return answer?.status === 'pinned' ? undefined : peer
+        if (answer?.status === 'pinned') return undefined
+        const newer = tree && peekAtTree(components, peer, pin.cid, tree, { signal: limited })
+        return (await newer?.then(isComplete, () => false)) ? undefined : peer
       })
   )
   const unconfirmed = missing.filter((peer) => peer !== undefined)
   return unconfirmed.length === 0
-    ? await unchecked(pin, signal)
+    ? await unchecked(pin, signal, tree)
     : `this copy is kept until these peers have pinned theirs: ${unconfirmed.map(nameOfPeer).join(', ')}`
 }
 
@@ -192,7 +212,8 @@ export async function reasonToAwaitCheck(
   }: CopyCalls & Pick<HandOverComponents, 'members' | 'contentAt'> & { readonly id: PeerIdString },
   pin: Pin,
   sinceMs: number,
-  signal: AbortSignal
+  signal: AbortSignal,
+  tree?: TreeVersions
 ): Promise<string | undefined> {
   const others = members.list().filter((member) => member.id !== id && concerns(pin, member))
   // A pin without allocations is meant for all peers, so this peer removes its copy only if it has stopped holding
@@ -206,6 +227,6 @@ export async function reasonToAwaitCheck(
   // Storing members are never asked to verify a copy. If this peer and all other holders are storing members, there is
   // nobody to ask, and the status `pinned` that the holders have reported is enough.
   if (onlyStores(members, id) && holders.length === 0) return undefined
-  const open = await confirmMovedCopy(calls, holders, { cid: pin.cid, mode: pin.mode, sinceMs }, { signal })
+  const open = await confirmMovedCopy(calls, holders, { cid: pin.cid, mode: pin.mode, sinceMs, tree }, { signal })
   return open && `this copy is kept until another peer has checked its own. ${open.reason}`
 }

@@ -38,7 +38,13 @@ export interface DrainComponents {
   readonly keptCopies: (options: AbortOptions) => Promise<number>
   /** Lists all pins, each with the status of its copy on every peer. */
   readonly statuses: (options: AbortOptions) => AsyncIterable<readonly GlobalPinInfo[]>
-  readonly handOver?: Pick<HandOver, 'countRemoved' | 'confirmPins' | 'passRemoved'> | undefined
+  /** Returns why the drained peer kept one of those copies when they were last counted. */
+  readonly whyKept?: () => string | undefined
+  readonly handOver?:
+    | (Pick<HandOver, 'countRemoved' | 'confirmPins' | 'passRemoved'> & Partial<Pick<HandOver, 'waitsFor'>>)
+    | undefined
+  /** @default there are no trees */
+  readonly trees?: Pick<HandOver, 'latestRoot' | 'statusOfTree'> | undefined
 }
 
 /**
@@ -47,7 +53,7 @@ export interface DrainComponents {
  * copy.
  */
 export async function* watchDrain(
-  { members, pins, keptCopies, statuses, handOver }: DrainComponents,
+  { members, pins, keptCopies, whyKept, statuses, handOver, trees }: DrainComponents,
   peer: PeerIdString,
   options: AbortOptions
 ): AsyncGenerator<DrainProgress> {
@@ -68,7 +74,7 @@ export async function* watchDrain(
     // Pins that are allocated to all peers are never moved, but the other peers may still be copying them from the
     // drained peer.
     if (stopped || (left === 0 && everywhere > 0))
-      needed = await countNeeded(statuses(options), peer, successorsOf(peer, members), kept > 0)
+      needed = await countNeeded(statuses(options), peer, successorsOf(peer, members), kept > 0, trees, options)
     const { copying, failed, moved } = needed
     const ended = copying === 0 && (stopped || left + failed === 0)
     const countedMs = performance.now() - beganMs
@@ -81,7 +87,8 @@ export async function* watchDrain(
         { moved, unchecked: allocated + everywhere + moved.size, removed },
         options
       )
-    yield withRemoved(last, removed)
+    const reason = whyKept?.() ?? (copying > 0 ? 'the other peers are still fetching their copies' : undefined)
+    yield withRemoved(waiting(last, ended ? undefined : reason), removed)
     if (ended) return
     await pauseOrThrow(Math.max(INTERVAL_MS, PAUSE_PER_COUNT * countedMs), options.signal)
   }
@@ -110,6 +117,9 @@ function successorsOf(peer: PeerIdString, members: Members): ReadonlySet<PeerIdS
   )
   return new Set(others.map(({ id }) => id))
 }
+
+const waiting = (progress: DrainProgress, waitsFor: string | undefined): DrainProgress =>
+  waitsFor === undefined ? progress : { ...progress, waitsFor }
 
 const withRemoved = (progress: DrainProgress, removed: number): DrainProgress =>
   removed === 0 ? progress : { ...progress, kept: progress.kept + removed, removed }
@@ -158,7 +168,8 @@ async function* finish(
     while (!isDone) {
       await done.wait(INTERVAL_MS)
       const kept = Math.max(unchecked, removed > 0 ? 0 : 1)
-      if (!isDone) yield withRemoved({ allocated: last.allocated, kept, stuck: 0 }, Math.max(0, removed))
+      const progress = waiting({ allocated: last.allocated, kept, stuck: 0 }, handOver.waitsFor)
+      if (!isDone) yield withRemoved(progress, Math.max(0, removed))
     }
     await working
     const kept = Math.max(leftCopies, stuckPins)
@@ -188,21 +199,31 @@ async function countNeeded(
   pages: AsyncIterable<readonly GlobalPinInfo[]>,
   peer: PeerIdString,
   others: ReadonlySet<PeerIdString>,
-  keepsCopies: boolean
+  keepsCopies: boolean,
+  trees: DrainComponents['trees'],
+  options: AbortOptions
 ): Promise<Needed> {
   const moved = new Set<CidString>()
   let copying = 0
   let failed = 0
   for await (const page of pages) {
-    for (const { cid, allocations, metadata, peerMap } of page) {
+    for (const { cid, allocations: listed, metadata, peerMap } of page) {
       const [lineage, status] = [lineageOf({ metadata }), peerMap[peer]?.status]
-      const own = lineage !== undefined && keepsCopies && status === 'remote' ? 'unpin_queued' : status
+      // A peer reports `unpinned` for a root that has been replaced since it was listed.
+      const isAway = status === 'remote' || status === 'unpinned' || status === undefined
+      const own = lineage !== undefined && keepsCopies && isAway ? 'unpin_queued' : status
+      // An older version of a tree may name former holders, and the present holders may never have had it.
+      const latest = lineage === undefined ? undefined : await trees?.latestRoot({ cid, metadata }, options)
+      const allocations = latest?.allocations ?? listed
       // A private pin for every peer is `remote` on the members that may not have it.
       const all = () => [...others].filter((id) => peerMap[id]?.status !== 'remote')
       const holders = allocations.length === 0 ? all() : allocations.filter((id) => others.has(id))
       // If the drained peer is down, its status is unknown, but it may have the only copy.
       if (!HELD.has(own) && !(own === 'cluster_error' && holders.length === 0)) continue
       const statuses = holders.map((id) => peerMap[id]?.status)
+      for (const [at, id] of latest === undefined ? [] : holders.entries())
+        if (latest!.cid !== cid || (statuses[at] !== 'pinned' && !FAILED.has(statuses[at])))
+          statuses[at] = await trees!.statusOfTree(id, lineage!, latest!, options)
       // A holder with no status for the pin has not applied the change yet, so it is treated as still copying.
       const isCopying = statuses.some((status) => status !== 'pinned' && !FAILED.has(status))
       const isMoved = own !== 'pinned'

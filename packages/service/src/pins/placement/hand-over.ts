@@ -12,11 +12,21 @@ import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/bas
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
-import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from '../copies/checked-copy.ts'
+import {
+  askCheck,
+  type CopyCalls,
+  confirmCopy,
+  inOrderFor,
+  isComplete,
+  peekAtTree,
+  type TreeVersions,
+  type UnconfirmedCopy
+} from '../copies/checked-copy.ts'
 import { barredIn, holdersIn, memberIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
-import { latestRoot } from './latest-root.ts'
+import { comingVersions, latestRoot, versionsAfterNow } from './latest-root.ts'
 
 const CONCURRENT_PINS = 16
 const PAUSE_MS = 250
@@ -25,6 +35,8 @@ const PAUSE_MS = 250
  * to respond.
  */
 const ATTEMPTS = 3
+/** For 0.26.0: it answers only for one root, so an attempt also fails because the tree has changed meanwhile. */
+const ATTEMPTS_OF_BUSY_TREE = 40
 
 /** Statuses which mean that a peer has the content. */
 export const HELD: ReadonlySet<TrackerStatus | undefined> = new Set([
@@ -83,6 +95,10 @@ export class HandOver {
   readonly #peer: PeerIdString
   readonly #isDown: boolean
   readonly #sinceMs = performance.now()
+  /** For each lineage, the versions that `statusOfTree` asks for. They stay the same, so that a holder reaches them. */
+  readonly #trees = new Map<string, TreeVersions>()
+  /** What the hand-over has most recently waited for. */
+  waitsFor: string | undefined
 
   constructor(components: HandOverComponents, peer: PeerIdString, isDown: boolean) {
     this.#parts = components
@@ -95,6 +111,21 @@ export class HandOver {
     let count = 0
     for await (const { pin, holders } of this.#removed(options)) if (pin === undefined && holders.length === 0) count++
     return count
+  }
+
+  /** Returns the pin of the current root of the tree that `pin` is a version of, or undefined for any other pin. */
+  latestRoot(pin: Pick<Pin, 'cid' | 'metadata'>, options: AbortOptions): Promise<Pin | undefined> {
+    return latestRoot(this.#parts.lookUp, pin, options)
+  }
+
+  /**
+   * Returns the status of a holder's copy of a tree as a whole. The status of one root says little, because a busy tree
+   * replaces it before the holder is asked.
+   */
+  async statusOfTree(peer: PeerIdString, lineage: string, latest: Pin, options: AbortOptions): Promise<TrackerStatus> {
+    const tree = this.#trees.getOrInsertComputed(lineage, () => versionsAfterNow(lineage, latest))
+    const answer = await peekAtTree(this.#parts, peer, latest.cid, tree, options)
+    return isComplete(answer) ? 'pinned' : answer.state === 'failed' ? 'pin_error' : 'pinning'
   }
 
   /**
@@ -152,9 +183,10 @@ export class HandOver {
     const { members, lookUp, logger } = this.#parts
     const current = async (): Promise<Pin> => (await latestRoot(lookUp, listed, options)) ?? listed
     const isStoring = onlyStores(members, this.#peer)
+    const tree = await comingVersions(lookUp, listed, options)
     for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
       const pin = await current()
-      const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
+      const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs, tree } as const
       const holders = this.#staying().filter((id) => concerns(pin, memberIn(members, id)))
       // A storing member may rely on the unverified status of other storing members.
       if (isStoring && holders.length === 0) return true
@@ -165,7 +197,8 @@ export class HandOver {
         continue
       }
       if (!(await isHeld(pin.cid))) return true
-      if (open.isPending || (await current()).cid !== pin.cid) continue
+      this.waitsFor = open.reason
+      if (open.isPending) continue
       // Verify the drained peer's own copy. If it is damaged too, `isHeld` returns false at the next attempt, because
       // there is nothing to lose.
       if (
@@ -173,7 +206,7 @@ export class HandOver {
         (await askCheck(this.#parts, this.#peer, question, options)).state === 'checking'
       )
         continue
-      if (++failures < ATTEMPTS) continue
+      if (++failures < ((await current()).cid === pin.cid ? ATTEMPTS : ATTEMPTS_OF_BUSY_TREE)) continue
       logger.warn({ cid: pin.cid, reason: open.reason }, 'no other peer has a checked copy of a pin of a drained peer')
       return false
     }
@@ -193,7 +226,10 @@ export class HandOver {
     const last = isPrivate === true ? [] : staying
     for (const taker of new Set([...holders, ...staying.filter((id) => !barred.has(id)), ...last])) {
       let answer = await askCheck(this.#parts, taker, question, options)
-      while (answer.state === 'checking') answer = await askCheck(this.#parts, taker, question, options)
+      while (answer.state === 'checking') {
+        this.waitsFor = `${nameOfPeer(taker)} is taking over the content of a removed pin`
+        answer = await askCheck(this.#parts, taker, question, options)
+      }
       if (answer.state === 'intact' && this.#staying().includes(taker)) return true
       reason = answer.detail
     }

@@ -6,7 +6,9 @@
 import type { AbortOptions } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import type { KeptLookUp } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { lineageOf } from '../../state/pins/marks.ts'
+import { type TreeVersions, versionsAfter } from '../copies/checked-copy.ts'
 
 /** How often a question is repeated at once because the tree has changed while it was being asked. */
 const ATTEMPTS = 8
@@ -17,6 +19,20 @@ type Marked = Pick<Pin, 'cid' | 'metadata'>
 export async function latestRoot(lookUp: KeptLookUp, pin: Marked, call: AbortOptions): Promise<Pin | undefined> {
   const lineage = lineageOf(pin)
   return lineage === undefined ? undefined : (await lookUp(pin.cid, { ...call, lineage })).latest
+}
+
+/** Returns the versions that a tree gets from now on. */
+export const versionsAfterNow = (lineage: string, latest: Pin): TreeVersions =>
+  versionsAfter(lineage, Math.max(latest.timestampMs, clusterClock.now()))
+
+/** Like `versionsAfterNow`, for any version. Returns undefined if `pin` is not a version of a tree. */
+export async function comingVersions(
+  lookUp: KeptLookUp,
+  pin: Marked,
+  call: AbortOptions
+): Promise<TreeVersions | undefined> {
+  const latest = await latestRoot(lookUp, pin, call)
+  return latest && versionsAfterNow(lineageOf(pin)!, latest)
 }
 
 /**

@@ -37,7 +37,7 @@ export const MAX_DETAIL_LENGTH = 500
 
 type Lane = keyof typeof SLOTS
 /** `key` identifies the check and its result. It is the CID, or the lineage of a tree. */
-type Keyed = CheckRequest & { readonly key: string }
+type Keyed = CheckRequest & { readonly key: string; readonly lineage: string | undefined }
 
 interface Result extends PinCheck, Pick<PinRoot, 'mode'> {
   /** When the check finished, on the monotonic clock (`clock.elapsed()`). */
@@ -54,15 +54,15 @@ export interface CopyChecksComponents {
    * Returns the answer for a copy that cannot be checked, because it is not allocated to this peer or not pinned yet.
    * Returns undefined if the copy is pinned, so that only its blocks remain to be verified.
    */
-  readonly unsettled: (root: PinRoot, options: AbortOptions) => Promise<CheckAnswer | undefined>
+  readonly unsettled: (request: CheckRequest, options: AbortOptions) => Promise<CheckAnswer | undefined>
   /**
-   * Returns the lineage of a tree of files if the CID is that tree's current root. All versions of a tree share one
-   * check, because a busy tree would otherwise have a new root before any check has finished. The blocks that later
-   * versions add are verified when they arrive.
+   * Returns the lineage whose check answers a request about a tree of files. All versions of a tree share one check,
+   * because a busy tree would otherwise have a new root before any check has finished. The blocks that later versions
+   * add are verified when they arrive.
    */
-  readonly lineageOf?: (root: PinRoot, options: AbortOptions) => Promise<string | undefined>
-  /** Verifies the copy of a pin, and queues a repair if the copy is damaged. */
-  readonly verify: (root: PinRoot, signal: AbortSignal) => Promise<PinCheck>
+  readonly lineageOf?: (request: CheckRequest, options: AbortOptions) => Promise<string | undefined>
+  /** Verifies the copy of a pin, or the newest version of `lineage`, and queues a repair if the copy is damaged. */
+  readonly verify: (root: PinRoot, signal: AbortSignal, lineage?: string) => Promise<PinCheck>
   /** Fetches and verifies the content of a removed pin, so that this peer retains it in place of another peer. */
   readonly keep: (root: PinRoot, signal: AbortSignal) => Promise<PinCheck>
   /**
@@ -108,10 +108,8 @@ export class CopyChecks {
     if (before !== undefined) return before
     const mayRead = reason !== 'peek' && (reason !== 'shard' || knowsFetches)
     const lane = isStoring ? 'storing' : reason === 'upload' || reason === 'shard' ? 'upload' : 'move'
-    const key =
-      (reason === 'move' || reason === 'peek' ? await this.#parts.lineageOf?.(request, options) : undefined) ??
-      request.cid
-    const keyed = { ...request, reason, key }
+    const lineage = reason === 'move' || reason === 'peek' ? await this.#parts.lineageOf?.(request, options) : undefined
+    const keyed = { ...request, reason, lineage, key: lineage ?? request.cid }
     const result = mayRead ? await this.#awaitResult(keyed, sinceMs, lane, options) : this.#resultOf(keyed, sinceMs)
     if (result === undefined) return { state: mayRead ? 'checking' : 'unread', detail: '' }
     // Check again that the pin is allocated to this peer, because it may have moved to other peers during the check.
@@ -153,11 +151,12 @@ export class CopyChecks {
   }
 
   /** Runs one check and stores its result. Never rejects. */
-  async #run({ cid, mode, reason, key }: Keyed, lane: Lane, hasFailed: boolean): Promise<void> {
+  async #run({ cid, mode, reason, key, lineage }: Keyed, lane: Lane, hasFailed: boolean): Promise<void> {
     const { verify, keep, clock, stopping } = this.#parts
     const beganMs = clock.elapsed()
     this.#taken[lane]++
-    const check = await (reason === 'removed' ? keep : verify)({ cid, mode }, stopping).catch((error: unknown) => ({
+    const checking = reason === 'removed' ? keep({ cid, mode }, stopping) : verify({ cid, mode }, stopping, lineage)
+    const check = await checking.catch((error: unknown) => ({
       isWhole: false,
       detail: errorMessage(error).slice(0, MAX_DETAIL_LENGTH)
     }))

@@ -64,6 +64,15 @@ export class LastVersions {
     }
   }
 
+  of(lineage: string): LastVersion | undefined {
+    return this.#byLineage.get(lineage)
+  }
+
+  /** Whether a version that is newer than the last complete one has failed for lack of space. */
+  lacksRoom(lineage: string): boolean {
+    return this.#full.has(lineage)
+  }
+
   has(cid: CidString): boolean {
     return this.#lineagesByCid.has(cid)
   }

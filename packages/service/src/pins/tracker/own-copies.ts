@@ -7,8 +7,6 @@ import { type AbortOptions, Deadline } from '@quorate/base'
 import type { PinCheck, PinProgress, PinRoot } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
 import type { CheckAnswer } from '../../cluster/rpc/methods.ts'
-import { lineageOf } from '../../state/pins/marks.ts'
-import { latestRoot } from '../placement/latest-root.ts'
 import { type CopyChecksComponents, MAX_DETAIL_LENGTH } from './copy-checks.ts'
 import { concerns, covers } from './decide.ts'
 import type { KuboRepair } from './kubo-repair.ts'
@@ -16,6 +14,7 @@ import { queuedOperation } from './operation.ts'
 import { idOf } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
 import { selfOf } from './parts.ts'
+import { TreeCopies, type TreeCopiesComponents } from './tree-copies.ts'
 
 /**
  * Fetching the content of a removed pin fails after this time without progress. This is shorter than the default
@@ -26,18 +25,30 @@ const STALL_MS = 30_000
 export interface OwnCopiesComponents
   extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'store' | 'lookUp' | 'write' | 'clock' | 'logger'> {
   readonly tracker: Pick<PinTracker, 'status' | 'recover'>
+  readonly versions: TreeCopiesComponents['versions']
   readonly repairInKubo: KuboRepair
 }
 
 export function ownCopies(parts: OwnCopiesComponents): Omit<CopyChecksComponents, 'clock' | 'stopping'> {
+  const trees = new TreeCopies(parts)
   return {
-    unsettled: (root, options) => unsettled(parts, root, options),
-    async lineageOf({ cid }, options) {
-      const pin = await parts.pinset.get(cid)
-      // Callers can set the mark too, so the state must confirm it.
-      return pin && (await latestRoot(parts.lookUp, pin, options))?.cid === cid ? lineageOf(pin) : undefined
+    async unsettled(request, options) {
+      const { cid, tree } = request
+      const latest = tree && (await trees.latest(cid, tree.lineage, options))
+      if (tree === undefined || latest === undefined) return await unsettled(parts, request, options)
+      if (await trees.hasOneOf(tree, latest, options)) return undefined
+      const isCurrent = latest.cid === cid
+      if (isCurrent && (await unsettled(parts, request, options)) === undefined) return undefined
+      return await trees.progress(tree.lineage, latest, options)
     },
-    verify: (root, signal) => verify(parts, root, signal),
+    lineageOf: (request, options) => trees.lineageToCheck(request, options),
+    async verify(root, signal, lineage) {
+      const check = await (lineage ? trees.read(root.cid, lineage, { signal }) : read(parts, root, signal))
+      if (check.isWhole) return check
+      const latest = lineage === undefined ? undefined : await trees.latest(root.cid, lineage, { signal })
+      await queueRepair(parts, latest ?? root, check)
+      return check
+    },
     keep: (root, signal) => keep(parts, root, signal),
     knowsFetches: parts.connector.embedded !== undefined
   }
@@ -64,10 +75,8 @@ async function read({ connector }: OwnCopiesComponents, root: PinRoot, signal: A
   return await connector.verifyPin(root, { signal })
 }
 
-async function verify(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+async function queueRepair(parts: OwnCopiesComponents, root: PinRoot, check: PinCheck): Promise<void> {
   const { pinset, store, write, clock, logger } = parts
-  const check = await read(parts, root, signal)
-  if (check.isWhole) return check
   const id = idOf(root.cid)
   await store.exclusive(async () => {
     const [[before], pin] = await Promise.all([store.entries([id]), pinset.get(root.cid)])
@@ -76,7 +85,6 @@ async function verify(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSi
     const operation = { ...queuedOperation('pin', pin, clock.now()), error: check.detail, isRepair: true }
     await write([{ id, before, after: { operation, held: true } }])
   })
-  return check
 }
 
 /**

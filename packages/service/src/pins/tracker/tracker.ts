@@ -219,7 +219,7 @@ export class LocalPinTracker implements PinTracker {
       return reached
     }
     const leases = new Leases({ ...shared, versions, pass })
-    const checks = new CopyChecks({ ...shared, ...ownCopies({ ...shared, tracker: this }) })
+    const checks = new CopyChecks({ ...shared, ...ownCopies({ ...shared, versions, tracker: this }) })
     let hasFailed = store.failedPinCount > 0
     store.onWritten = (updates) => {
       if (hasFailed !== store.failedPinCount > 0) {

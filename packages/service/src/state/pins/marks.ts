@@ -66,6 +66,9 @@ export const isTreeUpload = (pin: Pin): boolean =>
 
 export const isOuterLineage = (lineage: string | undefined): boolean => lineage?.startsWith('outer') === true
 
+/** Returns the lineage of the root, or of the outer root, of the tree to which a lineage belongs. */
+export const siblingLineage = (lineage: string, kind: 'files' | 'outer'): string => lineage.replace(/^[a-z]+/, kind)
+
 /** Returns the pin without the mark of a tree, or the same object if it has none. */
 export function withoutLineage(pin: Pin): Pin {
   const { [LINEAGE]: lineage, ...metadata } = pin.metadata

@@ -32,7 +32,14 @@ async function decide({ pin, kept, latest, versions, ...parts }: Setting) {
     lookUp: async () => ({ pin, kept, latest }),
     caughtUp: async () => undefined,
     statusAt: async () => ({ status: 'pinned' }),
-    versions: { lineagesOf: async () => [], advance: async () => false, roomFor: async () => undefined, ...versions },
+    checkAt: async () => ({ state: 'fetching', detail: '' }) as const,
+    versions: {
+      lineagesOf: async () => [],
+      of: () => undefined,
+      advance: async () => false,
+      roomFor: async () => undefined,
+      ...versions
+    },
     sizeOf: async () => undefined,
     unchecked: async ({ cid }) => `check ${cid === testCid(1) ? 1 : 2}`,
     ...parts

@@ -140,6 +140,7 @@ describe('the copy of a pin that was moved away', () => {
         caughtUp,
         unchecked: async () => undefined,
         versions: { lineagesOf: async () => [] } as never,
+        checkAt: async () => ({ state: 'fetching', detail: '' }) as const,
         sizeOf: async () => undefined,
         ...others,
         statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })

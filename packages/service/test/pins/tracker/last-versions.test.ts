@@ -68,6 +68,7 @@ class Holder {
       lookUp,
       caughtUp: async () => undefined,
       statusAt: async () => ({ status: 'pinned' }) as const,
+      checkAt: async () => ({ state: 'fetching', detail: '' }) as const,
       sizeOf: async () => this.currentBytes,
       unchecked: async () => (this.isVerified ? undefined : 'not verified')
     }
