@@ -87,13 +87,12 @@ describe('a tree that keeps changing', () => {
       for (const { id } of peers) await client.peerUndrain(id)
       await client.files.setCopies(copies)
       // A call of the leaving peer takes longer than a write to the other peers.
-      for (const peer of peers) machineOf(peer).latencyMs = peer === leaving ? 200 : 10
+      for (const peer of peers) machineOf(peer).latencyMs = peer === leaving ? 60 : 5
       const signal = AbortSignal.timeout(30_000)
       const api = leaving.client
       if (command === 'rm') return await during(busy, () => api.peerRemove(leaving.id, { signal }))
       const steps = await during(busy, () => Array.fromAsync(api.peerDrain(leaving.id, { signal })))
       assert.deepEqual(steps.at(-1), { allocated: 0, kept: 0, stuck: 0 })
-      for (const peer of peers) machineOf(peer).latencyMs = 0.1
     })
 
   it('is restored into a new cluster, beside the files that are there, and only once', async () => {

@@ -35,8 +35,8 @@ const PAUSE_MS = 250
  * to respond.
  */
 const ATTEMPTS = 3
-/** For 0.26.0: it answers only for one root, so an attempt also fails because the tree has changed meanwhile. */
-const ATTEMPTS_OF_BUSY_TREE = 40
+/** For 0.26.0: it answers only for one root, so this many attempts may fail because the tree has changed meanwhile. */
+const MAX_CHANGES = 40
 
 /** Statuses which mean that a peer has the content. */
 export const HELD: ReadonlySet<TrackerStatus | undefined> = new Set([
@@ -184,7 +184,7 @@ export class HandOver {
     const current = async (): Promise<Pin> => (await latestRoot(lookUp, listed, options)) ?? listed
     const isStoring = onlyStores(members, this.#peer)
     const tree = await comingVersions(lookUp, listed, options)
-    for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
+    for (let [failures, changes] = [0, 0]; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
       const pin = await current()
       const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs, tree } as const
       const holders = this.#staying().filter((id) => concerns(pin, memberIn(members, id)))
@@ -198,7 +198,7 @@ export class HandOver {
       }
       if (!(await isHeld(pin.cid))) return true
       this.waitsFor = open.reason
-      if (open.isPending) continue
+      if (open.isPending || ((await current()).cid !== pin.cid && ++changes < MAX_CHANGES)) continue
       // Verify the drained peer's own copy. If it is damaged too, `isHeld` returns false at the next attempt, because
       // there is nothing to lose.
       if (
@@ -206,7 +206,7 @@ export class HandOver {
         (await askCheck(this.#parts, this.#peer, question, options)).state === 'checking'
       )
         continue
-      if (++failures < ((await current()).cid === pin.cid ? ATTEMPTS : ATTEMPTS_OF_BUSY_TREE)) continue
+      if (++failures < ATTEMPTS) continue
       logger.warn({ cid: pin.cid, reason: open.reason }, 'no other peer has a checked copy of a pin of a drained peer')
       return false
     }

@@ -54,7 +54,7 @@ describe('a peer is drained', () => {
       { a: 'pinned', b: 'pinned', c: 'pin_error' }
     )
     assert.deepEqual(reports, [
-      { allocated: 0, kept: 1, stuck: 0 },
+      { allocated: 0, kept: 1, stuck: 0, waitsFor: 'the other peers are still fetching their copies' },
       { allocated: 0, kept: 0, stuck: 0 }
     ])
   })
