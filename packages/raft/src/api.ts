@@ -77,6 +77,11 @@ export interface RaftInit {
    */
   readonly supportedLevel?: number
   /**
+   * Returns a reason of the application why this node is unfit to lead, or undefined. The reason completes the sentence
+   * "This node is unfit, because …". It is called at every tick. @default there is none
+   */
+  readonly handicap?: () => string | undefined
+  /**
    * The feature level that a leader appends before any command, without waiting for absent members. At most
    * `supportedLevel`. If it is above 1, a new group begins at the highest level that all its connected members know.
    * Refuse nodes below the group's level with `refuse` of the transport. @default 1

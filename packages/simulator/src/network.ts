@@ -33,6 +33,8 @@ export interface NetworkStats {
 
 export class Network<Message> {
   readonly stats: NetworkStats = { sent: 0, dropped: 0, duplicated: 0 }
+  /** Decides whether a connection stalls at a message. Nothing more passes in that direction until `reconnect`. */
+  stallsAt: ((from: number, to: number, message: Message) => boolean) | undefined
   readonly #world: World
   readonly #prng: Prng
   readonly #size: number
@@ -64,6 +66,7 @@ export class Network<Message> {
     const profile = this.#profile
     const prng = this.#prng
     this.stats.sent++
+    if (this.#blocked[link] === 0 && this.stallsAt?.(from, to, message) === true) this.#blocked[link] = 1
     if (this.#blocked[link] === 1 || prng.chance(profile.drop)) {
       this.stats.dropped++
       return
@@ -103,6 +106,13 @@ export class Network<Message> {
     const link = from * this.#size + to
     this.#blocked[link] = 1
     this.#connection[link]!++
+  }
+
+  /** Replaces a stalled connection. Messages in flight on it are lost, in both directions. */
+  reconnect(from: number, to: number): void {
+    this.#blocked[from * this.#size + to] = 0
+    this.#connection[from * this.#size + to]!++
+    this.#connection[to * this.#size + from]!++
   }
 
   unblockAll(): void {

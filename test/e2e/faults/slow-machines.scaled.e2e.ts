@@ -96,7 +96,7 @@ describe('three servers', () => {
     })
 
   it('hand the leadership to a server with a slow disk if they are asked to, while they take changes', async () => {
-    await simulate(1, async () => {
+    await simulate(Number(process.env.QUORATE_SEED ?? 1), async () => {
       const daemons = await bootstrapCluster(3)
       const leader = await leaderOf(daemons)
       const slow = daemons.find((daemon) => daemon !== leader)!

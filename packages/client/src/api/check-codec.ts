@@ -72,6 +72,8 @@ const nodeCheck = {
   settings: s.optional(s.map(s.text)),
   /** How long a synced write in the node's data folder has just taken. */
   syncMs: s.optional(s.integer),
+  /** The members to which the link passes small packets, but loses large ones. */
+  narrowLinks: s.optional(s.list(s.peerId)),
   /** The round trips to other members, as measured during recent calls. */
   roundTrips: s.optional(s.list(s.object('check.round_trips', { peer: s.peerId, ms: s.integer })))
 }

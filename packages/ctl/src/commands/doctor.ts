@@ -23,6 +23,7 @@ import { featureLevel } from '../doctor/feature-level.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
 import { fullDisks } from '../doctor/full-disks.ts'
 import { closedApis, slowMachines } from '../doctor/machines.ts'
+import { isBehindNarrowLink, NARROW_LINK_ADVICE, narrowLinks } from '../doctor/narrow-links.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { privateHolders } from '../doctor/private-holders.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
@@ -79,6 +80,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
   return [
     ...clusterPorts(facts),
     ...wideAreaPorts(facts),
+    ...narrowLinks(facts),
     ...judge('secret', secret, 'all known nodes are connected, so they have the same secret', noPeers, silent),
     ...judge(
       'members',
@@ -152,6 +154,7 @@ function secret(facts: Facts): Finding[] {
   const explained = new Set([
     ...closedPorts.map(({ name }) => name),
     ...unreachablePeers(facts).map((id) => nameOf(facts, id)),
+    ...[...peers, ...members].filter(({ id }) => isBehindNarrowLink(facts, id)).map(({ id }) => nameOf(facts, id)),
     ...facts.alerts.filter(({ name }) => name === 'recovered').map(({ peer }) => nameOf(facts, peer)),
     ...members.filter(({ status }) => status === 'left').map(({ name }) => name)
   ])
@@ -211,19 +214,30 @@ function quorum(facts: Facts): Finding[] {
   const isStoring = facts.members.some(({ id, storing }) => id === agent.id && storing !== undefined)
   if (failures?.raft !== undefined && isStoring)
     return [unknown('quorum', 'not checked: a storing member may not ask the servers. Run doctor on a full member')]
+  const hasNarrowLinks = narrowLinks(facts).length > 0
   if (failures?.raft !== undefined)
     return [
       problem(
         'quorum',
         `cannot get the state of any server: ${failures.raft}`,
-        'start the servers, and make sure that this node can reach them'
+        hasNarrowLinks ? NARROW_LINK_ADVICE : 'start the servers, and make sure that this node can reach them'
       )
     ]
   const { leader, servers, tolerance } = judgeHealth(raft.map(({ peer }) => peer))
   const sick = servers.filter((server) => server.voice === 'voter' && server.problem !== '')
   const list = sick.map(({ name, id, problem: reason }) => `${name || nameOf(facts, id)}: ${reason}`).join('; ')
   const alert = alerts.find(({ name }) => name === 'leader')?.value
-  if (leader === '' || tolerance < 0)
+  const isBlocked = leader === '' || tolerance < 0
+  // These servers are running, so a recovery or a removal would do harm.
+  if (hasNarrowLinks && (isBlocked || sick.length > 0))
+    return [
+      problem(
+        'quorum',
+        `${isBlocked ? 'this peer sees no working majority' : 'a server is not taking part in consensus'}. ${list}`,
+        NARROW_LINK_ADVICE
+      )
+    ]
+  if (isBlocked)
     return [
       problem(
         'quorum',

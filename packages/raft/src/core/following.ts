@@ -64,7 +64,7 @@ function refuse(s: CoreState, to: NodeId, message: AppendEntriesRequest): void {
     hintIndex,
     hintTerm: log.termAt(hintIndex) ?? 0,
     readPosition: message.readPosition,
-    health: s.health,
+    health: s.reportedHealth,
     priority: s.options.priority
   })
 }
@@ -121,7 +121,7 @@ function acknowledge(s: CoreState, to: NodeId, message: AppendEntriesRequest, ma
     hintIndex: 0,
     hintTerm: 0,
     readPosition: message.readPosition,
-    health: s.health,
+    health: s.reportedHealth,
     priority: s.options.priority
   }
   s.send(to, response, index)

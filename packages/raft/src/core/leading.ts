@@ -5,6 +5,7 @@
 
 import { bestSuccessor, betterLeader, noteHandOver, notePeerHealth } from './fitness.ts'
 import { reachMinLevel, settleLevel } from './levels.ts'
+import { fellSilentAtEntries, keepsLosingEntries, noteNoProgress, stayBack } from './lost-entries.ts'
 import { forgetRemovedPeers, leaveIfRemoved, settleMembership, trackPeers } from './membership.ts'
 import type { AppendEntriesResponse } from './messages.ts'
 import { noteLeader, silenceMs, timeoutMs } from './pace.ts'
@@ -106,11 +107,12 @@ export function onAppendEntriesResponse(s: CoreState, peer: Progress, message: A
   }
   if (!message.success) {
     const agreeIndex = s.log.lastIndexWithin(message.hintIndex, message.hintTerm)
-    peer.refused(message.index, agreeIndex)
+    noteNoProgress(s, peer, peer.refused(message.index, agreeIndex))
     if (peer.lostLogRefusals === LOST_LOG_REFUSALS) reportLostLog(s, peer)
     return
   }
-  peer.agreed(message.index)
+  const isNews = peer.agreed(message.index)
+  if (!isNews) noteNoProgress(s, peer, false)
   if (peer.state === 'probe' || (peer.state === 'snapshot' && peer.matchIndex >= s.log.base.index))
     peer.becomeReplicate()
 }
@@ -191,7 +193,13 @@ export function tickLeader(s: CoreState, leading: Leading, stalledMs: number): v
     return
   }
   if (!hearsQuorum(s, leading)) {
+    if (fellSilentAtEntries(s, leading)) stayBack(s)
     becomeFollower(s, s.term, undefined)
+    return
+  }
+  if (keepsLosingEntries(s, leading)) {
+    stayBack(s)
+    stepDownInFavour(s, leading)
     return
   }
   const successor = betterLeader(s, leading)

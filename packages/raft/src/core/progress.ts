@@ -129,6 +129,11 @@ export class Progress {
   readPosition = 0
   /** How often in a row the peer refused entries that it had acknowledged. A few such refusals may be late ones; many mean that it lost its log. */
   lostLogRefusals = 0
+  /** Entries that were sent may be lost, and the peer has not answered since (`lost-entries.ts`). */
+  mayHaveLost = false
+  /** How often entries did not reach the peer since `matchIndex` last rose, and when that first happened. */
+  losses = 0
+  firstLossMs = 0
   /** Until this time the leader tells the removed peer that its removal is committed. Undefined for members. Milliseconds. */
   removalNoticeUntilMs: number | undefined
 
@@ -142,6 +147,10 @@ export class Progress {
   /** Whether entries must wait for an answer to a probe, for room in the ring, or for a snapshot. */
   get paused(): boolean {
     return this.state === 'probe' ? this.probeSent : this.state === 'snapshot' || this.inflight.full
+  }
+
+  get #hasEntriesUnderWay(): boolean {
+    return this.probeSent || this.inflight.count > 0
   }
 
   /** Searches for the last index at which the logs agree, from `nextIndex` down. */
@@ -173,6 +182,7 @@ export class Progress {
 
   /** The stream to the peer broke or was opened. Messages in flight may be lost, so the leader probes again from the last known position. */
   streamChanged(): void {
+    if (this.#hasEntriesUnderWay) this.mayHaveLost = true
     if (this.state === 'replicate') this.becomeProbe(this.matchIndex + 1)
     else if (this.state === 'probe') this.becomeProbe(this.nextIndex)
   }
@@ -195,7 +205,11 @@ export class Progress {
   agreed(index: Index): boolean {
     this.lostLogRefusals = 0
     const news = index > this.matchIndex
-    if (news) this.matchIndex = index
+    if (news) {
+      this.matchIndex = index
+      this.mayHaveLost = false
+      this.losses = 0
+    }
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1
     if (this.state === 'replicate') this.inflight.freeThrough(index)
     return news
@@ -214,6 +228,7 @@ export class Progress {
       return false
     }
     if (this.state === 'probe' && refusedIndex !== this.nextIndex - 1) return false
+    if (this.state === 'replicate') this.mayHaveLost = true
     this.becomeProbe(Math.min(refusedIndex, agreeIndex + 1))
     return true
   }

@@ -9,6 +9,7 @@
  * | `replication.ts`, `progress.ts` | which messages are sent to which peer |
  * | `membership.ts`, `members.ts` | changes of the configuration |
  * | `transfer.ts`, `fitness.ts` | transfers of leadership, and to which node |
+ * | `lost-entries.ts` | a leader whose entries reach no majority |
  * | `pace.ts` | timeouts that fit the disks and links |
  * | `stalls.ts` | pauses of this node's process |
  * | `reads.ts` | linearizable reads |
@@ -224,6 +225,7 @@ class Core implements RaftCore {
       level: s.log.levels.at(s.log.commitIndex),
       supportedLevel: s.supportedLevel,
       timeouts: { electionMs: timeoutMs(s), silenceMs: silenceMs(s) },
+      ...(nowMs < s.setback.untilMs && { staysBackMs: s.setback.untilMs - nowMs }),
       peers: peerStatuses(s, nowMs)
     }
   }
@@ -376,7 +378,7 @@ function answerStale(s: CoreState, from: NodeId, message: Message): void {
         hintIndex: 0,
         hintTerm: 0,
         readPosition: 0,
-        health: s.health,
+        health: s.reportedHealth,
         priority: s.options.priority
       })
       break

@@ -159,6 +159,8 @@ export class CoreState {
   health: Health = 'good'
   /** Since when `health` has its value. Milliseconds. */
   healthSinceMs = Number.NEGATIVE_INFINITY
+  /** The pause of a leader whose entries reached no majority, and the number of such pauses lately (`lost-entries.ts`). */
+  readonly setback = { count: 0, untilMs: Number.NEGATIVE_INFINITY, noCampaignUntilMs: Number.NEGATIVE_INFINITY }
   /** The highest feature level that this version knows. */
   readonly supportedLevel: number
   /** The feature level that every member knows, connected or not. `minLevel <= supportedLevel`. */
@@ -323,6 +325,11 @@ export class CoreState {
     return isOnlyVoter(this.log.config.config, this.id)
   }
 
+  /** The health that this node reports to a leader. */
+  get reportedHealth(): Health {
+    return this.nowMs < this.setback.untilMs ? 'unfit' : this.health
+  }
+
   /** The additional time that this node waits before it campaigns. Milliseconds. */
   get campaignDelayMs(): number {
     if (this.isOnlyVoter) return 0
@@ -332,7 +339,11 @@ export class CoreState {
   /** When this node campaigns if it does not hear a leader before. Milliseconds. */
   get campaignMs(): number {
     if (this.electionDeadlineMs === undefined) return Number.POSITIVE_INFINITY
-    return Math.max(this.electionDeadlineMs + this.campaignDelayMs, this.stallWaitEndMs, this.pace.holdUntilMs)
+    const heldMs = Math.max(
+      this.pace.holdUntilMs,
+      this.isOnlyVoter ? Number.NEGATIVE_INFINITY : this.setback.noCampaignUntilMs
+    )
+    return Math.max(this.electionDeadlineMs + this.campaignDelayMs, this.stallWaitEndMs, heldMs)
   }
 
   /** Draws the end of an election timeout that begins now (paper §5.2). Milliseconds. */

@@ -164,7 +164,7 @@ export type Effect =
   /**
    * Something an operator should know; the node continues. Codes: `bad-append`, `bad-answer`, `bad-snapshot` and `second-leader` (a peer sent a
    * message that cannot be right, and it was dropped), `commit-lost` (the same, and the leader lacks entries that are committed here), `disk-stalled`,
-   * `peer-lost-log`, `state-diverged`.
+   * `entries-lost`, `peer-lost-log`, `state-diverged`.
    */
   | {
       readonly type: 'alarm'
@@ -290,6 +290,8 @@ export interface CoreStatus {
   readonly supportedLevel: number
   /** The current election timeout, and how long a leader may be silent. Milliseconds. */
   readonly timeouts?: { readonly electionMs: number; readonly silenceMs: number }
+  /** The rest of the pause of a former leader whose entries reached no majority. Milliseconds. */
+  readonly staysBackMs?: number
   /** Only on a leader. */
   readonly peers: readonly PeerStatus[]
 }

@@ -84,6 +84,8 @@ export interface HealthMonitorInit {
   readonly tickMs: number
   /** Returns the higher limit for a leader's writes in milliseconds, or undefined if the usual limit applies. */
   readonly toleratedWriteMs?: () => number | undefined
+  /** Returns a reason of the application why this node is unfit, or undefined. */
+  readonly handicap?: (() => string | undefined) | undefined
   /** @param cause - the measure with the worst score, in words */
   readonly onChanged: (health: Health, cause: string) => void
 }
@@ -173,11 +175,14 @@ export class HealthMonitor {
     return Math.max(
       this.#diskScore(nowMs),
       Math.min(this.#meanLateMs / (LATE_SHARE * electionTimeoutMs), WORST_LATE_SCORE),
-      SPACE_SCORE[this.#space]
+      SPACE_SCORE[this.#space],
+      this.#init.handicap?.() === undefined ? 0 : 1
     )
   }
 
   #cause(nowMs: number): string {
+    const handicap = this.#init.handicap?.()
+    if (handicap !== undefined) return handicap
     const score = this.#score(nowMs)
     const diskMs = this.#diskMs(nowMs)
     if (score === SPACE_SCORE[this.#space]) return `its disk is ${this.#space === 'none' ? 'full' : 'nearly full'}`

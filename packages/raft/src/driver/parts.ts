@@ -118,6 +118,7 @@ export function makeParts<Result>(
     },
     toleratedWriteMs: () =>
       adapts(options) && core.status(clock.now()).role === 'leader' ? options.leaderSilenceMs : undefined,
+    handicap: init.handicap,
     onChanged: onHealth
   })
   const writer = new LogWriter({

@@ -179,6 +179,7 @@ export class LivenessPhase {
     const present = statuses[leader] as CoreStatus
     return statuses.find((other) => {
       if (other === undefined || !present.config.voters.includes(other.id)) return false
+      if (other.staysBackMs !== undefined) return false
       if (present.health === 'unfit') return other.health === 'good'
       return other.health === 'good' && other.priority > present.priority
     })

@@ -246,6 +246,7 @@ export class SimNode implements SimActor, SteppedNode {
   peerHint(boot: number, peer: NodeId, up: boolean): void {
     if (boot !== this.boot || this.core === undefined) return
     this.whenAwake(() => {
+      this.#around.panel.conduct?.streamChanges(this.view, peer)
       if (!up) this.#around.panel.conduct?.losesStream(this.view, peer)
       if (!up) this.step({ type: 'peer-down', peer })
       else this.step({ type: 'peer-up', peer, featureLevel: this.#around.panel.levels.knownBy(peer) })

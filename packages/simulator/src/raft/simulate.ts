@@ -13,6 +13,7 @@ import { Prng } from '../prng.ts'
 import { EventKind, type SimEvent } from '../world.ts'
 import { Disk } from './disk.ts'
 import { NodeView } from './judges/view.ts'
+import { NarrowLinkPhase } from './narrow-link.ts'
 import { SimNode } from './node.ts'
 import {
   replayCommand,
@@ -64,6 +65,14 @@ export function simulate(init: SimulationInit): SimulationReport {
       dispatch(nodes, event)
       return !liveness.over
     })
+    if (profile.narrowLink) {
+      const narrow = new NarrowLinkPhase(run.stage, run.workload, prng.fork('narrow link'))
+      narrow.begin()
+      world.run(Number.MAX_SAFE_INTEGER, (event) => {
+        dispatch(nodes, event)
+        return !narrow.over
+      })
+    }
     panel.registers.judge()
   } catch (error) {
     violation = run.violationOf(error)

@@ -101,7 +101,7 @@ export class Simulation<Node extends SimActor, Payload> {
   /** The number of machines, including the spare ones. */
   readonly size: number
   readonly nemesis: Nemesis
-  readonly #workload: Workload
+  readonly workload: Workload
   readonly #seed: number
 
   /**
@@ -120,8 +120,8 @@ export class Simulation<Node extends SimActor, Payload> {
     const network = new Network<Payload>(world, prng.fork('network'), profile.network, this.size)
     const panel = new Panel(checksum, profile.core.electionTimeoutMs, consequencesOnly, isCore && !consequencesOnly)
     this.stage = { world, network, history, panel, nodes: [], profile }
-    this.#workload = new Workload(this.stage, prng.fork('workload'), isCore ? profile.workload.sessions : undefined)
-    this.nemesis = new Nemesis(this.stage, prng.fork('nemesis'), isCore ? this.#workload : undefined)
+    this.workload = new Workload(this.stage, prng.fork('workload'), isCore ? profile.workload.sessions : undefined)
+    this.nemesis = new Nemesis(this.stage, prng.fork('nemesis'), isCore ? this.workload : undefined)
     this.around = {
       world,
       history,
@@ -131,7 +131,7 @@ export class Simulation<Node extends SimActor, Payload> {
       admissions: new Admissions(mutations),
       onElection: (slot, stage) => {
         this.nemesis.electionSeen(slot, stage)
-        if (stage === 'leads') this.#workload.leaderSeen(slot)
+        if (stage === 'leads') this.workload.leaderSeen(slot)
       }
     }
   }
@@ -139,14 +139,14 @@ export class Simulation<Node extends SimActor, Payload> {
   /** Starts the nodes, the clients and the faults. */
   start(): void {
     for (const node of this.stage.nodes) node.start()
-    this.#workload.start()
+    this.workload.start()
     this.nemesis.start()
   }
 
   /** Ends all faults, and begins the liveness phase. */
   endFaults(components: Pick<LivenessComponents, 'around' | 'settled' | 'slackUs'>): LivenessPhase {
     this.stage.history.note(TraceCode.phase, -1, 2, 0, 'all faults have ended')
-    const phase = new LivenessPhase({ ...this.stage, ...components, nemesis: this.nemesis, workload: this.#workload })
+    const phase = new LivenessPhase({ ...this.stage, ...components, nemesis: this.nemesis, workload: this.workload })
     phase.begin()
     return phase
   }
@@ -172,7 +172,7 @@ export class Simulation<Node extends SimActor, Payload> {
       terms: panel.elections.terms,
       committed: panel.committed.lastIndex,
       level: panel.levels.highest,
-      workload: this.#workload.stats,
+      workload: this.workload.stats,
       nemesis: this.nemesis.stats,
       network: network.stats,
       profile,

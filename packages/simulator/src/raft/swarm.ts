@@ -91,6 +91,8 @@ export interface SwarmProfile {
   readonly overload: OverloadProfile
   /** The least delay of each message and each write. Unlike a fault, it does not end. */
   readonly slowness?: { readonly delayUs: number; readonly writeUs: number }
+  /** Whether the links of one voter lose large packets after the recovery (`narrow-link.ts`). */
+  readonly narrowLink: boolean
   /** The number of processes that can be added to the first voters. */
   readonly spares: number
 }
@@ -157,7 +159,8 @@ export const FAULT_FAMILIES = [
   'astray',
   'overload',
   'adaptive',
-  'slowWorld'
+  'slowWorld',
+  'narrowLink'
 ] as const
 export type FaultFamily = (typeof FAULT_FAMILIES)[number]
 
@@ -212,6 +215,7 @@ function drawWorld(prng: Prng, without: readonly FaultFamily[]): SwarmProfile {
     overload: switches.overload
       ? drawOverload(prng.fork('overload'), switches.merelySlow, core.electionTimeoutMs)
       : NO_OVERLOAD,
+    narrowLink: switches.narrowLink,
     spares: switches.churn ? 2 : 0
   }
 }
@@ -280,13 +284,15 @@ function drawSwitches(prng: Prng, without: readonly FaultFamily[]) {
     astray: prng.fork('astray').below(2) === 0 && !calm,
     overload: slow.below(4) === 0 && !calm,
     adaptive: prng.fork('adaptive').below(2) === 0,
-    slowWorld: prng.fork('slow world').below(4) === 0 && !calm
+    slowWorld: prng.fork('slow world').below(4) === 0 && !calm,
+    narrowLink: prng.fork('narrow link').below(3) === 0 && !calm
   }
   const merelySlow = drawn.overload && slow.below(2) === 0
   if (merelySlow) for (const family of FAULT_FAMILIES) drawn[family] &&= HARMLESS.has(family)
   drawn.slowWorld &&= !drawn.hasty
   for (const family of without) drawn[family] = false
   drawn.slowWorld &&= drawn.adaptive
+  drawn.narrowLink &&= drawn.adaptive
   return { ...drawn, merelySlow }
 }
 

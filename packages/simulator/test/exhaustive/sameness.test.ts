@@ -48,6 +48,7 @@ const NODE: Fields = {
     'pace',
     'peerLevels',
     'prng',
+    'setback',
     'stallWaitEndMs',
     'supportedLevel',
     'toleratedPauses'
@@ -83,7 +84,10 @@ const PROGRESS: Fields = {
   indifferent: [
     'doubtedUntilMs',
     'failedSnapshots',
+    'firstLossMs',
+    'losses',
     'lostLogRefusals',
+    'mayHaveLost',
     'readPosition',
     'snapshot',
     'snapshotAtMs',

@@ -19,6 +19,7 @@ import {
 } from '@quorate/raft'
 import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
 import { Grants } from '../../cluster/consensus/grants.ts'
+import { linkHandicap } from '../../cluster/consensus/quorum-report.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { nameIn, seedOf } from '../../node/data-folder/group-file.ts'
 import { MIN_LEVEL, SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
@@ -108,6 +109,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     logger
   })
   const disk = openDiskReserve({ folder: dataFolder, releasesEarly: false, logger })
+  let handicap = (): string | undefined => undefined
   const raft = await openRaft<OpResult>(
     {
       storage: openSegmentLog({ folder: dataFolder, seedContext: seedOf(group), reserve: disk }),
@@ -120,6 +122,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     },
     {
       id: nameIn(group, network.id),
+      handicap: () => handicap(),
       // Opening can take long, because a node with damaged data first repairs it from its peers and may have to wait
       // for them.
       signal: starting,
@@ -133,6 +136,8 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     }
   )
   neededLevel = () => Math.max(MIN_LEVEL, raft.status().level)
+  const narrow = network.narrowLinks.servers
+  handicap = () => (narrow.size === 0 ? undefined : linkHandicap(raft.status().config, narrow))
   parts.defer(() => raft.close({ handOverMs: HAND_OVER_MS }))
   raft.on('alarm', ({ code, detail, peer }) => {
     // A peer that has lost part of its log is refused from now on. It then finds out why

@@ -301,7 +301,14 @@ function startConsensus(
     group.clusterId
   )
   const consensus = new RaftConsensus(
-    { raft, rpc, membership, logger: logger('consensus'), connected: () => network.answering() },
+    {
+      raft,
+      rpc,
+      membership,
+      logger: logger('consensus'),
+      connected: () => network.answering(),
+      narrowLinks: network.narrowLinks.servers
+    },
     {
       id,
       waitForLeaderTimeoutMs: config.consensus.raft.waitForLeaderTimeoutMs,

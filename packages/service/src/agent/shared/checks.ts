@@ -41,7 +41,7 @@ const policySettings = ({ chosen, obeyed, file, learned, hasKubo }: PeerPolicy):
 })
 
 export function createChecks(
-  { network: { id, rpc }, agent, config, endpoints }: PeerComponents,
+  { network: { id, rpc, narrowLinks }, agent, config, endpoints }: PeerComponents,
   { swarm, connector }: IpfsNode,
   { members, monitor }: RoleComponents,
   tracker: Pick<LocalPinTracker, 'stalledPins'>
@@ -64,6 +64,7 @@ export function createChecks(
     ports,
     datacenters: agent?.datacenters,
     stalledPins,
+    isNarrowLink: (peer, signal) => narrowLinks.check(peer, signal),
     get anonymousApis() {
       return anonymousApis(endpoints.policy.api)
     },

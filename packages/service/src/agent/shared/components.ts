@@ -35,7 +35,7 @@ export const nodeKindOf = ({ ipfsConnector }: ServiceConfig) =>
 /** What the shared parts need from the open node. */
 export interface PeerComponents {
   readonly config: ServiceConfig
-  readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'> & {
+  readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth' | 'narrowLinks'> & {
     readonly trust: Pick<Network['trust'], 'rightsOf' | 'limitOf'>
   }
   readonly agent?: Agent | undefined

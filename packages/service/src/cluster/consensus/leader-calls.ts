@@ -9,7 +9,7 @@ import { NotLeaderError, peerOf, type Raft } from '@quorate/raft'
 import type { OpResult } from '../../state/log/ops.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { classifyFailure, LeaderReplacedError } from './failures.ts'
-import { describeQuorum } from './quorum-report.ts'
+import { describeFailedQuorum } from './quorum-report.ts'
 
 /**
  * The backoff between attempts while there is no leader or it does not respond. It starts at `RETRY_FIRST_MS` and
@@ -25,6 +25,7 @@ interface LeaderCallsComponents {
   readonly rpc: PeerRpc
   /** The connected members, including this peer. */
   readonly connected: () => ReadonlySet<PeerIdString>
+  readonly narrowLinks?: ReadonlySet<PeerIdString>
 }
 
 export class LeaderCalls {
@@ -51,7 +52,8 @@ export class LeaderCalls {
 
   /** Describes how many voters are reachable and how many are needed. */
   quorum(): string {
-    return describeQuorum(this.#components.raft.status().config, this.#components.connected())
+    const { raft, connected, narrowLinks = new Set() } = this.#components
+    return describeFailedQuorum(raft.status().config, connected(), narrowLinks)
   }
 
   /**

@@ -10,6 +10,7 @@ import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import {
   ApiError,
   levelBlockers,
+  NoLeaderError,
   type PeerIdString,
   type RaftFollower,
   type RaftPeer,
@@ -39,6 +40,11 @@ const LEAST_ATTEMPTS = 5
  */
 const PATIENCE_MS = 8_000
 const CATCH_UP_POLL_MS = 50
+/** How often a transfer is begun if a slow write of the successor makes it fail. */
+const MAX_ROUNDS = 3
+const WRITE_POLL_MS = 250
+/** Raft's longest timeout. A write that takes longer is not waited for. */
+const HANGING_DISK_MS = 30_000
 /** If Raft has not heard from the target of a transfer for this long, the leader checks that it is still there. */
 const SILENCE_MS = 3_000
 /** A peer that does not answer within this time is listed with an error. */
@@ -97,6 +103,48 @@ export class Leadership implements Servers {
    * @throws {NoLeaderError} if there is no leader
    */
   async transfer(to: PeerIdString | undefined, options: AbortOptions = {}): Promise<PeerIdString> {
+    for (let round = 1; ; round++) {
+      const { term } = this.#parts.raft.status()
+      try {
+        return await this.#askLeader(to, options)
+      } catch (error) {
+        const isLate = error instanceof NoLeaderError || (error instanceof ApiError && error.code === 'transfer-failed')
+        if (!isLate || to === undefined || round === MAX_ROUNDS) throw error
+        const role = await this.#roleAfterWrite(to, term, options)
+        if (role === undefined) throw error
+        if (role === 'leader') return to
+      }
+    }
+  }
+
+  /**
+   * Waits for the write that has kept a successor from taking over: the last entries, or its vote for itself. One sync
+   * can take longer than the leader may refuse writes. The cluster takes writes meanwhile, so the successor may lose its
+   * election, and must then be asked again.
+   *
+   * @param termBefore - the term in which the transfer began. A later one shows that the peer has campaigned
+   * @returns undefined if the peer does not answer, its disk hangs, or its disk was not the cause
+   */
+  async #roleAfterWrite(
+    peer: PeerIdString,
+    termBefore: number,
+    options: AbortOptions
+  ): Promise<RaftPeer['role'] | undefined> {
+    const first = await this.#statusOf(peer, options)
+    const isWriting = ({ role, term, durableIndex }: RaftPeer): boolean =>
+      (role === 'candidate' && term === first.term) || durableIndex < first.lastIndex
+    if (first.role === 'leader') return first.role
+    if (this.#parts.consensus.leader() === undefined && first.role !== 'candidate') return undefined
+    if (!isWriting(first) && first.term === termBefore) return undefined
+    const endMs = performance.now() + HANGING_DISK_MS
+    for (let now = first; now.error === '' && performance.now() < endMs; now = await this.#statusOf(peer, options)) {
+      if (!isWriting(now)) return now.role
+      await pauseOrThrow(WRITE_POLL_MS, options.signal)
+    }
+    return undefined
+  }
+
+  async #askLeader(to: PeerIdString | undefined, options: AbortOptions): Promise<PeerIdString> {
     let asked: PeerIdString | undefined
     return await this.#parts.consensus.withLeader('hand leadership over', options, async (leader, signal) => {
       if (asked !== undefined && leader !== asked) return confirmed(leader, to)

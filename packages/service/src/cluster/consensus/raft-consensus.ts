@@ -52,6 +52,8 @@ export interface RaftConsensusComponents {
   readonly logger: Logger
   /** The connected members, including this peer. */
   readonly connected: () => ReadonlySet<PeerIdString>
+  /** The servers to which only small packets pass. The set changes. */
+  readonly narrowLinks?: ReadonlySet<PeerIdString>
 }
 
 export interface RaftConsensusInit {

@@ -7,7 +7,7 @@
  * cluster.
  */
 
-import { type AbortOptions, errorCode, errorMessage, retry } from '@quorate/base'
+import { type AbortOptions, Deadline, errorCode, errorMessage, retry } from '@quorate/base'
 import { ApiError, describePortCheck, type NodeCheck, type PeerIdString, type StalledPin } from '@quorate/client/api'
 import type { Datacenters, Member, Members } from '@quorate/ports'
 import { nameOfPeer } from '../peer-names.ts'
@@ -36,6 +36,7 @@ const RECONNECT_MS = 7_000
  */
 const SLOW_MEMBER_MS = 10_000
 const CHECK_TIMEOUT_MS = 9_000
+const NARROW_LINKS_TIMEOUT_MS = 5_000
 /** The timeout of a whole run. `doctor` must finish within 30 s, and makes other requests too. */
 const RUN_TIMEOUT_MS = 16_000
 
@@ -52,6 +53,8 @@ export interface ChecksComponents {
   readonly failedApis?: readonly string[]
   /** The settings that should be equal on all servers. */
   readonly settings?: Readonly<Record<string, string>>
+  /** Tests whether the link to a member passes only small packets. */
+  readonly isNarrowLink?: (peer: PeerIdString, signal: AbortSignal) => Promise<boolean>
   readonly timeSync?: () => Promise<number | undefined>
 }
 
@@ -79,6 +82,7 @@ export class Checks {
         failedApis: [...failedApis],
         settings: components.settings,
         ...(syncMs !== undefined && { syncMs }),
+        ...(observed.narrowLinks && { narrowLinks: [...observed.narrowLinks] }),
         roundTrips: [...roundTrips]
       }
     })
@@ -139,19 +143,35 @@ export class Checks {
 
   async #observe(peers: readonly PeerIdString[], withDatacenters: boolean, signal: AbortSignal): Promise<Observed> {
     const { ports, stalledPins, anonymousApis, failedApis, hasFaultyDenylist, settings, timeSync, rpc } = this.#parts
-    const [syncMs, ...found] = await Promise.all([
+    const [syncMs, narrowLinks, ...found] = await Promise.all([
       timeSync?.(),
+      this.#narrowLinks(peers, signal),
       ports.members(peers, signal),
       withDatacenters ? ports.datacenters() : []
     ])
     const roundTrips = peers.map((peer) => ({ peer, ms: Math.round(rpc.roundTripMs(peer)) })).filter(({ ms }) => ms > 0)
     return {
-      ...withoutEmpty({ failedApis, syncMs, roundTrips, settings, hasFaultyDenylist: hasFaultyDenylist?.() }),
+      ...withoutEmpty({
+        failedApis,
+        syncMs,
+        narrowLinks,
+        roundTrips,
+        settings,
+        hasFaultyDenylist: hasFaultyDenylist?.()
+      }),
       ports: found.flat(),
       stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
       ...(anonymousApis && { anonymousApis }),
       ...this.#parts.browserHosts
     }
+  }
+
+  async #narrowLinks(peers: readonly PeerIdString[], signal: AbortSignal): Promise<PeerIdString[]> {
+    using deadline = new Deadline(NARROW_LINKS_TIMEOUT_MS, signal)
+    const { members, isNarrowLink } = this.#parts
+    const others = peers.filter((peer) => peer !== this.#parts.id && members.ids().includes(peer))
+    const results = await Promise.all(others.map((peer) => isNarrowLink?.(peer, deadline.signal)))
+    return others.filter((_, at) => results[at])
   }
 
   async #checkAt({ id, status }: Member, peers: PeerIdString[], signal: AbortSignal): Promise<NodeCheck> {

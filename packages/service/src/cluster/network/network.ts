@@ -22,6 +22,7 @@ import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
 import { type ClusterHost, type OpenedClusterHost, openClusterHost } from './host.ts'
 import { checkMulticastRoute } from './multicast-route.ts'
+import { NarrowLinks } from './narrow-links.ts'
 import { OlderReleases } from './older-releases.ts'
 import { createReporter } from './reporter.ts'
 import { newSession, Sessions } from './sessions.ts'
@@ -65,6 +66,7 @@ export interface Network {
   connected(): ReadonlySet<string>
   /** The connected peers that also respond to pings, including this peer. */
   answering(): ReadonlySet<string>
+  readonly narrowLinks: Pick<NarrowLinks, 'servers' | 'check'>
   /** The traffic since the start, by protocol. */
   bandwidth(): BandwidthByProtocol
   stop(): Promise<void>
@@ -193,12 +195,14 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     isServer: (peer) => isServer(peer),
     limitOf: (peer) => (peer === self && cluster.role === 'storing' ? 'storing' : trust.limitOf(peer))
   })
-  const staleConnections = new StaleConnections(libp2p)
+  const narrowLinks = new NarrowLinks(libp2p, (peer) => isServer(peer))
+  const staleConnections = new StaleConnections(libp2p, {}, (peer) => narrowLinks.suspect(peer))
   const stop = async (): Promise<void> => {
     await trust.stop()
     await closingDht
     clearTimeout(disconnecting)
     staleConnections.stop()
+    narrowLinks.stop()
     await addressBook.stop()
     await rpc.stop()
     await sessions.stop()
@@ -235,6 +239,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     },
     connected,
     answering: () => connected().difference(staleConnections.silent),
+    narrowLinks,
     bandwidth: () => bandwidth.read(),
     stop
   }

@@ -53,7 +53,11 @@ export class StaleConnections {
    */
   readonly #extraMs = new WeakMap<Connection, number>()
 
-  constructor(libp2p: ClusterHost, changedTimes: Partial<typeof times> = {}) {
+  readonly #onStalled: (peer: string) => void
+
+  /** @param onStalled - called when the connection to a silent peer has ended without an answer */
+  constructor(libp2p: ClusterHost, changedTimes: Partial<typeof times> = {}, onStalled = (_peer: string): void => {}) {
+    this.#onStalled = onStalled
     this.#libp2p = libp2p
     this.#times = { ...times, ...changedTimes }
     void this.#checkAll()
@@ -95,11 +99,17 @@ export class StaleConnections {
     const { signal } = ended
     const end = () => ended.abort()
     const beganMs = performance.now()
-    this.#libp2p.services.ping.ping(peer, { signal: this.#stopping.signal }).then(() => {
-      const wantedMs = Math.min(maxPingWaitMs, 3 * (performance.now() - beganMs)) - pingWaitMs
-      for (const connection of old) this.#extraMs.set(connection, Math.floor(Math.max(extraMs / 2, wantedMs)))
-      end()
-    }, end)
+    this.#libp2p.services.ping.ping(peer, { signal: this.#stopping.signal }).then(
+      () => {
+        const wantedMs = Math.min(maxPingWaitMs, 3 * (performance.now() - beganMs)) - pingWaitMs
+        for (const connection of old) this.#extraMs.set(connection, Math.floor(Math.max(extraMs / 2, wantedMs)))
+        end()
+      },
+      () => {
+        end()
+        if (performance.now() - beganMs >= pingWaitMs) this.#onStalled(peer.toString())
+      }
+    )
     await pause(pingWaitMs, signal, { ref: false })
     if (!signal.aborted) this.silent.add(peer.toString())
     await pause(extraMs, signal, { ref: false })

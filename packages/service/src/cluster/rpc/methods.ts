@@ -306,6 +306,7 @@ export const rpcMethods = {
         settings: z.record(z.string().max(64), z.string().max(64)).optional(),
         failedApis: z.array(z.string().max(32)).max(8),
         syncMs: count.optional(),
+        narrowLinks: z.array(peerId).max(MAX_CHECKED_PEERS).optional(),
         roundTrips: z.array(z.object({ peer: peerId, ms: count })).max(MAX_CHECKED_PEERS)
       }
     ),

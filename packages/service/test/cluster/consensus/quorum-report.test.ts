@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { describeQuorum, hasQuorum } from '../../../src/cluster/consensus/quorum-report.ts'
+import {
+  describeFailedQuorum,
+  describeQuorum,
+  hasQuorum,
+  linkHandicap
+} from '../../../src/cluster/consensus/quorum-report.ts'
 
 const config = (voters: string[], outgoing: string[] = [], learners: string[] = []) => ({ voters, outgoing, learners })
 
@@ -17,6 +22,19 @@ describe('the description of a quorum', () => {
       assert.equal(describeQuorum(config([...voters]), new Set(here)), text)
       assert.equal(hasQuorum(config([...voters]), new Set(here)), enough)
     }
+  })
+
+  it('does not call all voters reachable after a failure', () => {
+    const describeWith = (narrow: string): string =>
+      describeFailedQuorum(config([...'abc']), new Set('abc'), new Set(narrow))
+    assert.match(describeWith(''), /^All 3 voters answer pings, but .* run quorate-ctl doctor\.$/)
+    assert.match(describeWith('b'), /^2 of 3 voters reachable, 2 needed\. Missing: b\. Only small packets pass .* b:/)
+  })
+
+  it('makes a server unfit only if it has no majority without its narrow links', () => {
+    assert.equal(linkHandicap(config([...'abc']), new Set('b')), undefined)
+    assert.equal(linkHandicap(config([...'abc'], [], ['x']), new Set('bx')), undefined)
+    assert.match(linkHandicap(config([...'abc']), new Set('bc')) ?? '', /only small packets pass between it and b, c/)
   })
 
   it('covers both configurations during a membership change, and no learners', () => {

@@ -47,6 +47,10 @@ class Conduct {
   readonly answeredHealth = new Map<NodeId, Health>()
   /** When each peer last answered that it is unfit. */
   readonly unfitMs = new Map<NodeId, number>()
+  /** The peers that may have lost entries of this leader, because they refused some or their stream broke. */
+  readonly lossy = new Set<NodeId>()
+  /** Until this time, a former leader whose entries were lost need not campaign. */
+  staysBackUntilMs = Number.NEGATIVE_INFINITY
   /** The nodes that a transfer request to this node named as the target. */
   readonly transferTargets = new Set<NodeId>()
   /** Since when the node has had its current health. */
@@ -173,6 +177,11 @@ export class ElectionConduct {
     conduct.lastTickMs = nowMs
   }
 
+  /** The stream to a peer broke or was opened. */
+  streamChanges(view: NodeView, peer: NodeId): void {
+    this.#of(view).lossy.add(peer)
+  }
+
   /** The stream to a peer broke. If that peer was the leader, the node need not wait. */
   losesStream(view: NodeView, peer: NodeId): void {
     const conduct = this.#of(view)
@@ -216,6 +225,7 @@ export class ElectionConduct {
       case 'install-snapshot-response':
         if (message.term !== term) return
         conduct.answeredMs.set(from, nowMs)
+        if (message.type === 'append-entries-response' && !message.success) conduct.lossy.add(from)
         if (message.type === 'append-entries-response') conduct.answeredHealth.set(from, message.health)
         if (conduct.answeredHealth.get(from) === 'unfit') conduct.unfitMs.set(from, nowMs)
         return
@@ -273,6 +283,7 @@ export class ElectionConduct {
       conduct.answeredMs.clear()
       conduct.answeredHealth.clear()
       conduct.unfitMs.clear()
+      conduct.lossy.clear()
       this.#leads(view, term)
     }
     if (role === 'pre-candidate' || role === 'candidate') conduct.requestedVotes(nowMs)
@@ -281,10 +292,16 @@ export class ElectionConduct {
 
   /**
    * A leader that has a quorum, and whose disk has all committed entries, has no reason to step down, however slow the
-   * disk is.
+   * disk is. With adaptive timeouts, it has one if uncommitted entries were lost on their way to every majority.
    */
   #stepsDown(view: NodeView, conduct: Conduct, term: Term, nowMs: number): void {
     const config = this.#config(view)
+    const mayCommit = quorumReached(config, (id) => (conduct.lossy.has(id) ? 0 : 1)) === 1
+    const hasLostEntries = conduct.adaptedMs > 0 && !mayCommit && view.log.lastIndex > view.commitIndex
+    if (hasLostEntries) {
+      conduct.staysBackUntilMs = nowMs + 30_000
+      return
+    }
     if (term !== view.ledInTerm || !isVoter(config, view.id) || view.log.configIndex(0) > view.commitIndex) return
     const answeredMs = quorumReached(config, (id) =>
       id === view.id ? nowMs : (conduct.answeredMs.get(id) ?? Number.NEGATIVE_INFINITY)
@@ -416,7 +433,8 @@ export class ElectionConduct {
   }
 
   #staysQuiet(view: NodeView, conduct: Conduct, nowMs: number, known: () => Index): void {
-    if (view.installing || this.#diskHangs(view, nowMs)) conduct.cannotCampaign(nowMs)
+    if (view.installing || this.#diskHangs(view, nowMs) || nowMs < conduct.staysBackUntilMs)
+      conduct.cannotCampaign(nowMs)
     // The timeout is drawn from one to two election timeouts. The node checks it at every tick, and ticks come at least
     // every half timeout.
     const silentMs = nowMs - Math.max(conduct.timerStartMs, conduct.cannotCampaignUntilMs, conduct.mayWaitFromMs)
