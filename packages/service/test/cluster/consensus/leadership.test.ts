@@ -152,7 +152,25 @@ describe('a transfer of leadership', () => {
       return { error: '' }
     }
     await assert.rejects(leadership.transfer('c'), { code: 'transfer-failed' })
-    assert.deepEqual(rpc.calls, Array(3).fill('c Consensus.status'))
+    assert.equal(raft.asked.length, 3)
+  })
+
+  it('is repeated when a successor has written its vote too late, and ends if it has won all the same', async (t) => {
+    for (const [role, attempts] of [
+      ['follower', 5 + 1],
+      ['leader', 5]
+    ] as const) {
+      const { raft, rpc, leadership } = setUp('a')
+      raft.progress = [{ id: 'c', lastContactAgoMs: 10 } as PeerStatus]
+      t.mock.method(performance, 'now', () => raft.asked.length * 3000)
+      raft.onTransfer = async (to) => {
+        if (rpc.calls.length < 2) throw named('ProposalRefusedError', { reason: 'transfer-failed' })
+        raft.setLeader(to!)
+      }
+      rpc.onCall = async () => ({ error: '', term: 9, role: rpc.calls.length < 2 ? 'candidate' : role })
+      assert.equal(await leadership.transfer('c'), 'c')
+      assert.equal(raft.asked.length, attempts)
+    }
   })
 
   it('waits for the result of the election that it has begun', async () => {
