@@ -120,12 +120,14 @@ describe('three servers', () => {
   it('have a doctor that names the slow disk and the slow link', async () => {
     await simulate(1, async () => {
       const daemons = await bootstrapCluster(3)
-      const findings = async () => (await daemons[0]!.ctl('doctor')).stdout.match(/^warning +speed .*/gm) ?? []
+      const findings = async () =>
+        (await daemons[0]!.ctl('doctor')).stdout.match(/^(?:warning +speed|PROBLEM links) .*/gm) ?? []
       assert.deepEqual(await findings(), [])
       machineOf(daemons[1]!).syncMs = 1000
       machineOf(daemons[2]!).delayMs = 750
       await assertSettles(daemons)
       const found = (await findings()).join('\n')
+      assert.doesNotMatch(found, /small packets/)
       assert.deepEqual(found.match(/disk of \w+/g), ['disk of peer2'])
       assert.match(found, /a synced write takes \d{3,4} ms/)
       assert.equal(
