@@ -83,6 +83,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Pins.plan': { options: defaultPinOptions, after: 1 },
     'Pins.pin': { cid, options: defaultPinOptions, stamp, again: true, after: 1 },
     'Pins.pinMany': { requests: [{ cid, options: defaultPinOptions }], stamp, after: 1 },
+    'Pins.switchShards': { cid, from: cid, to: cid, stamp, after: 1 },
     'Pins.protect': { cid, protected: true, stamp, after: 1 },
     'Pins.claims': { cid, after: 1 },
     'Pins.mayReveal': { cid, after: 1 },

@@ -290,6 +290,11 @@ export interface Pins extends PinsetReader {
    */
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
   /**
+   * Gives a sharded root the pinned shards that end with `to`, and releases its old shards. No claim on the root
+   * changes. If the root was removed, or its last shard is not `from` any more, the new shards are released instead.
+   */
+  switchShards(cid: CidString, from: CidString | undefined, to: CidString, call?: AbortOptions): Promise<void>
+  /**
    * Brings this node's view of the pinset up to date, as far as `consistency` requires, before further reads.
    *
    * @returns true if those reads may be stale because there is no quorum

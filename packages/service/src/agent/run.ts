@@ -19,6 +19,7 @@ import { loadIdentity } from '../node/data-folder/identity.ts'
 import { roleIn, saveLastStart } from '../node/data-folder/last-start.ts'
 import { lockDataFolder } from '../node/data-folder/markers.ts'
 import { describeIpfsNode } from '../node/data-folder/new-document.ts'
+import { foreignFileAdvice } from '../node/data-folder/ownership.ts'
 import { closeStores } from '../node/data-folder/permissions.ts'
 import { refuseForeignRaft } from '../node/data-folder/raft-folder.ts'
 import { LogFollowers } from '../node/telemetry/log-followers.ts'
@@ -58,6 +59,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   for (const name of reloadSignals) process.on(name, hangups.receive)
   const stopReturning = returnMemoryWhenIdle()
   let lock: { release(): void } | undefined
+  let stores: readonly string[] = []
   try {
     for (const warning of options.warnings ?? []) logger('config').warn(warning)
     using dev = options.dev === true ? await openDevFolder() : undefined
@@ -80,6 +82,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
         ? undefined
         : await writePidFile(options.pidFile, options.names?.['pid-file'] ?? '--pid-file')
     const configured = await readConfig(options, stopping.signal)
+    stores = [configured.consensus.raft.dataFolder]
     if (configured.ipfsConnector.kind === 'ipfshttp') dropPreparedThread()
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
     logConfig(config, isNew, logger('config'))
@@ -115,6 +118,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   } catch (error) {
     if (stopping.signal.aborted) return 0
     logFailure(error, log)
+    const advice = await foreignFileAdvice(options.folder, stores)
+    if (advice !== undefined) log.error(advice)
     return 1
   } finally {
     lock?.release()

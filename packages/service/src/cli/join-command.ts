@@ -15,6 +15,7 @@ import { createIdentity, loadIdentity, saveIdentity } from '../node/data-folder/
 import { initFolder } from '../node/data-folder/init.ts'
 import { writeInviteOnly } from '../node/data-folder/invite-only-file.ts'
 import { checkNewSettings, kuboIn } from '../node/data-folder/new-document.ts'
+import { refuseOthersFolder } from '../node/data-folder/ownership.ts'
 import { folderLayout, makePrivateFolder } from '../node/data-folder/paths.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
@@ -41,6 +42,7 @@ export async function prepareJoin(
   if (await exists(layout.config)) return await joinAgain(folder, invitation, io)
   // The datacenter is not known yet. With the default name, a mirror of the datacenter `dc1` would be refused.
   checkNewSettings(folder, { CLUSTER_DATACENTER: 'of-the-invitation', ...io.env }, given)
+  await refuseOthersFolder(folder)
   await makePrivateFolder(folder)
   // The identity is saved first. If the response is lost, only this identity can use the invitation again.
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)

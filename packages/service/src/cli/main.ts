@@ -47,10 +47,14 @@ export async function main(
   const exit = (code: number): void => {
     exitCode = code
   }
+  let folder: string | undefined
   try {
     const line = readCommandLine(withFileOption(args))
     const words = [...line.words]
     const parser = commands(yargs(words), { io, line, loadDaemon, exit })
+    parser.middleware(({ config }) => {
+      folder = configFolder(last(config), io.env)
+    })
     // Given a callback, yargs passes its output to it instead of printing it. It has output only if help or the version
     // was requested.
     await parser.parseAsync(words, {}, (_error: unknown, _parsed: unknown, output: string) => {
@@ -58,6 +62,9 @@ export async function main(
     })
   } catch (error) {
     io.err(`${messageOf(error)}\n`)
+    if (folder === undefined || error instanceof UsageError) return 1
+    const advice = await (await import('../node/data-folder/ownership.ts')).foreignFileAdvice(folder)
+    if (advice !== undefined) io.err(`${advice}\n`)
     return 1
   }
   return exitCode

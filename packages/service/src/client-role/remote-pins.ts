@@ -41,6 +41,7 @@ const FOLLOWED_INTERVAL_MS = 100
 export class RemotePins implements Pins {
   readonly claims: Pins['claims']
   readonly protect: Pins['protect']
+  readonly switchShards: Pins['switchShards']
   readonly fences: Fences
   /** The fence from the last plan of an upload. An earlier fence is safe, because the cluster only passes it sooner. */
   #fence: number | undefined
@@ -54,6 +55,7 @@ export class RemotePins implements Pins {
     const relayed = relay(rpcMethods.claims, calls)
     this.claims = relayed.claims
     this.protect = relayed.protect
+    this.switchShards = relayed.switchShards
     this.fences = { ...relay(rpcMethods.fences, calls), next: async () => this.#fence }
   }
 

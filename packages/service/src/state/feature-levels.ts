@@ -27,6 +27,9 @@ export const LOCKS_LEVEL = 18
 /** The level at which trees keep removed files by default, and record how much of their size gives way. */
 export const DEFAULT_HISTORY_LEVEL = 19
 
+/** The level at which a repair switches sharded content to new shards without writing a claim. */
+export const SHARD_SWITCH_LEVEL = 19
+
 /** The highest feature level that this release supports. */
 export const SUPPORTED_LEVEL = 19
 

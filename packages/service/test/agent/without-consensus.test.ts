@@ -23,6 +23,7 @@ const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 
 /** A pinset in memory that belongs to this process alone. */
 class MemoryPins extends FakePinset implements Pins {
+  readonly switchShards = (): Promise<void> => Promise.reject(new Error('there is no sharded content'))
   readonly #listeners = new Set<PinsetListener>()
   readonly mayReveal = async () => true
 

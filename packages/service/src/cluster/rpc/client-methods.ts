@@ -193,7 +193,14 @@ export const clientMethods = {
   claims: {
     claims: value('Pins.claims', 'read the claims', [{ cid }], { after }, { json: json(pinClaimsCodec) }),
     mayReveal: value('Pins.mayReveal', 'ask whether a block is private', [{ cid }], { after }, { may: z.boolean() }),
-    protect: value('Pins.protect', 'protect', [{ cid }, { protected: z.boolean() }], { stamp, after }, { pin, index })
+    protect: value('Pins.protect', 'protect', [{ cid }, { protected: z.boolean() }], { stamp, after }, { pin, index }),
+    switchShards: value(
+      'Pins.switchShards',
+      'replace lost shards',
+      [{ cid }, { from: cid.optional() }, { to: cid }],
+      { stamp, after },
+      { index }
+    )
   },
   /** `Fences` */
   fences: {

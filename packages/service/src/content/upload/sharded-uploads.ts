@@ -66,12 +66,10 @@ const UNFINISHED_MS = 24 * 60 * 60 * 1000
 const CONCURRENT_COPIES = 2
 /** During a repair, a block that no peer sends within this time counts as lost. */
 const LOST_MS = 5_000
-/** The least lifetime of the operators' claim with which a repair switches a root to new shards. */
-const SWITCH_MS = 15_000
 
 export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
-  readonly pins: Pick<Pins, 'get' | 'claims' | 'listed' | 'pinMany'>
+  readonly pins: Pick<Pins, 'get' | 'claims' | 'listed' | 'pinMany' | 'switchShards'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
   /** Returns why a shard of the root has no confirmed copy, or undefined if all shards have one. */
   readonly gapOf: (root: Pin, call: AbortOptions) => Promise<ContentGap | undefined>
@@ -127,7 +125,7 @@ export class ShardedUploads {
         }
       }
       const named = { ...options, defaultName: names?.nameOf }
-      await upload.finish(root, async () => optionsOfRoot(root, named), { upload: mergeOf(named), warn })
+      await upload.finish(root, optionsOfRoot(root, named), { upload: mergeOf(named), warn })
       const { shortfall } = upload
       if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } catch (error) {
@@ -148,10 +146,9 @@ export class ShardedUploads {
   ): Promise<Shortfall | undefined> {
     const options = { ...withCopiesOfRoot(asked, root), shardSizeBytes: root.shardSizeBytes }
     const named = { ...options, defaultName }
-    return await this.#split(root.cid, options, async () => optionsOfRoot(root.cid, named), {
-      ...call,
-      upload: mergeOf(named)
-    })
+    const finish = (upload: Upload) =>
+      upload.finish(root.cid, optionsOfRoot(root.cid, named), { ...call, upload: mergeOf(named) })
+    return await this.#split(root.cid, options, finish, call)
   }
 
   /** Gives sharded content new shards if one is lost, and leaves its claims as they are. Call it during an upload. */
@@ -162,15 +159,8 @@ export class ShardedUploads {
     const { replicationFactorMin, replicationFactorMax, shardSizeBytes } = root
     const copies = { replicationFactorMin, replicationFactorMax }
     const options = { ...defaultAddOptions, ...copies, shardSizeBytes, private: root.private === true }
-    // Only a claim of the operators can switch a root to other shards. If they have none, they get one that expires
-    // soon. Unpinning it instead would also end the claims of versions, follows and mirrors.
-    const claimOfOperators = async (): Promise<PinOptions> => {
-      const own = (await pins.claims(cid, call)).claims.find(({ holder }) => holder === 'operators')?.pin
-      const soonMs = clusterClock.after(SWITCH_MS)
-      if (own === undefined) return { ...options, expireAtMs: soonMs }
-      return { ...own, pinUpdate: undefined, expireAtMs: own.expireAtMs && Math.max(own.expireAtMs, soonMs) }
-    }
-    await this.#split(cid, options, claimOfOperators, call)
+    const own = (await pins.claims(cid, call)).claims.find(({ holder }) => holder === 'operators')?.pin
+    await this.#split(cid, options, (upload) => upload.switchFrom(root, own?.name ?? ''), call)
   }
 
   async #isLost(root: Pin, call: AbortOptions): Promise<boolean> {
@@ -186,12 +176,12 @@ export class ShardedUploads {
     return await this.#parts.connector.getBlock(cid, { signal: deadline.signal })
   }
 
-  /** Puts the blocks of a stored DAG into new shards, and switches the root to them. */
+  /** Puts the blocks of a stored DAG into new shards, and calls `finish` to switch the root to them. */
   async #split(
     root: CidString,
     ofShards: PinOptions,
-    ofRoot: () => Promise<PinOptions>,
-    call: ClaimOptions
+    finish: (upload: Upload) => Promise<void>,
+    call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
@@ -206,7 +196,7 @@ export class ShardedUploads {
         await upload.add({ cid: cid.toString(), bytes })
         for (const link of linksOf(cid, bytes).toReversed()) open.push(link)
       }
-      await upload.finish(root, ofRoot, call)
+      await finish(upload)
       return upload.shortfall
     } finally {
       abandoned.abort()
@@ -271,14 +261,10 @@ class Upload {
   }
 
   /** Closes the last shard, waits until all shards have copies, and pins the root. */
-  async finish(root: CidString, optionsOf: () => Promise<PinOptions>, call: ClaimOptions): Promise<void> {
+  async finish(root: CidString, options: PinOptions, call: ClaimOptions): Promise<void> {
     const { connector, pins, copies } = this.#parts
     const { signal } = this.#init
-    // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last
-    // shard.
-    if (this.#shards.length === 0) this.#open ??= this.#begin()
-    if (this.#open !== undefined) await this.#close(this.#open)
-    await Promise.all(this.#copying)
+    await this.#closeLast()
     await this.#dag?.assertComplete(root, connector, { signal })
     const before = await pins.listed(root)
     if (before !== undefined && before.type !== 'meta-pin')
@@ -288,12 +274,35 @@ class Upload {
     // they already had. Repair the new shards before the root switches to them, while the old shards still exist.
     const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
     if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
-    const options = await optionsOf()
-    const name = (call.upload === 'keep-name' && before?.name) || options.name
-    const ofRoot = { ...factors, expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
-    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, name)))
+    await this.#handOver(root, (call.upload === 'keep-name' && before?.name) || options.name, factors)
     await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }], call)
     if (before === undefined) this.shortfall = worse(this.shortfall, await repair())
+  }
+
+  /** Like `finish`, but only replaces the shards of an existing root, unless it has been removed or replaced since. */
+  async switchFrom({ cid, reference }: Pin, name: string): Promise<void> {
+    const { pins, copies } = this.#parts
+    const { signal } = this.#init
+    await this.#closeLast()
+    const before = await pins.get(cid)
+    const factors = before && (await this.#copyLike(before))
+    await (await copies.repairer(this.#shards.slice(-1), { signal }))()
+    await this.#handOver(cid, name, factors)
+    await pins.switchShards(cid, reference, this.#shards.at(-1)!, { signal })
+  }
+
+  async #closeLast(): Promise<void> {
+    // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last
+    // shard.
+    if (this.#shards.length === 0) this.#open ??= this.#begin()
+    if (this.#open !== undefined) await this.#close(this.#open)
+    await Promise.all(this.#copying)
+  }
+
+  /** Turns the upload's claims on the shards into claims of the root. */
+  async #handOver(root: CidString, name: string, factors: Partial<PinOptions> | undefined): Promise<void> {
+    const ofRoot = { ...factors, expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
+    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, name)))
   }
 
   /**

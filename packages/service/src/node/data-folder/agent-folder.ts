@@ -8,6 +8,7 @@ import { applyEnvironment, applySettings, type ConfigSetting, type Environment }
 import { saveConfig } from './config-file.ts'
 import { createIdentity, saveIdentity } from './identity.ts'
 import { kuboIn, newDocument } from './new-document.ts'
+import { refuseOthersFolder } from './ownership.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 
 /**
@@ -24,6 +25,7 @@ export async function prepareAgentFolder(
   settings: readonly ConfigSetting[] = []
 ): Promise<boolean> {
   const layout = folderLayout(folder)
+  await refuseOthersFolder(folder)
   await makePrivateFolder(folder, name)
   const isNew = !(await exists(layout.config))
   if (isNew) {

@@ -59,7 +59,9 @@ async function lockConfig(folder: string): Promise<FolderLock> {
   try {
     await using created = await open(file, 'wx', 0o600)
     // If root kept the file, the user of the peer could never take the lock again.
-    const { uid, gid } = await stat(folder)
+    const { uid, gid } = await stat(folderLayout(folder).config).then((config) =>
+      config.uid === 0 ? stat(folder) : config
+    )
     if (process.getuid?.() === 0) await created.chown(uid, gid)
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error

@@ -32,6 +32,7 @@ import { ConfigError } from '@quorate/config/errors'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
 import { describeIpfsNode, kuboIn, newDocument } from './new-document.ts'
+import { refuseOthersFolder } from './ownership.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 import { PeerstoreFile } from './peerstore-file.ts'
 import { closeNewFolder } from './permissions.ts'
@@ -80,6 +81,7 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
   const layout = folderLayout(folder)
   const peers = options.peers ?? []
   checkPeers(peers)
+  await refuseOthersFolder(folder)
   await makePrivateFolder(folder)
   const present = await exists(layout.config)
   // No other process can use a new folder, so it needs no lock.

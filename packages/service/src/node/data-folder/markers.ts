@@ -10,11 +10,12 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { replaceFile } from '@quorate/base/disk'
+import { exists, replaceFile } from '@quorate/base/disk'
 import { decodeCheckedJson, encodeCheckedJson } from '@quorate/raft'
 import * as z from 'zod'
 import { type FolderLock, lockFolder } from './folder-lock.ts'
 import { refuseNewerVersion, type StoreFormat, type StoreName, storeFormats } from './formats.ts'
+import { refuseOthersFolder } from './ownership.ts'
 import { folderLayout } from './paths.ts'
 
 const MARKER_FILE = 'formats.json'
@@ -30,7 +31,7 @@ const pathOf = (folder: string, marker: StoreFormat['marker']): string =>
  * create a file.
  *
  * @throws {NewerFormatError} if a marker names a newer format
- * @throws {ConfigFolderError} if the folder cannot be locked (see `lockFolder`)
+ * @throws {ConfigFolderError} if the folder cannot be locked (see `lockFolder`), or root must not use it
  */
 export async function lockDataFolder(folder: string): Promise<FolderLock> {
   for (const path of [pathOf(folder, 'peer'), pathOf(folder, 'ipfs')]) {
@@ -39,6 +40,11 @@ export async function lockDataFolder(folder: string): Promise<FolderLock> {
       if (Object.hasOwn(storeFormats, store)) refuseNewerVersion(store as StoreName, version, path)
     }
   }
+  await refuseOthersFolder(folder).catch(async (error: unknown) => {
+    // Root may still ask a running peer, for example for a token. Such a command must get the error `LOCKED`.
+    if (await exists(folderLayout(folder).lock)) lockFolder(folder).release()
+    throw error
+  })
   return lockFolder(folder)
 }
 

@@ -40,7 +40,12 @@ import type {
 import { clusterClock, creatorsPin, refuseKeylessShare, withShareEnded } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
-import { PIN_REQUESTS_LEVEL, SAFE_DEFAULTS_LEVEL } from '../../state/feature-levels.ts'
+import {
+  FeatureOffError,
+  PIN_REQUESTS_LEVEL,
+  SAFE_DEFAULTS_LEVEL,
+  SHARD_SWITCH_LEVEL
+} from '../../state/feature-levels.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
 import type { ChangeFeed } from '../../state/pins/change-feed.ts'
 import {
@@ -507,6 +512,28 @@ export class LocalPins implements Pins {
     // The pin may have been unprotected and removed in the meantime.
     if (pin === undefined) throw new PinNotFoundError()
     return pin
+  }
+
+  async switchShards(
+    cid: CidString,
+    from: CidString | undefined,
+    to: CidString,
+    call: WriteOptions = {}
+  ): Promise<void> {
+    const { state, consensus, shards } = this.#parts
+    const own = ownCall({ ...call, by: 'upload' })
+    const [root, last] = await Promise.all([state.get(cid), state.get(to)])
+    if (last?.type !== 'shard-pin') throw new PinNotFoundError()
+    const former = root?.type === 'meta-pin' ? await shards.prepare(root, own) : []
+    const fresh = await shards.prepare({ ...last, cid, reference: to }, own)
+    const isOn = consensus.hasLevel(SHARD_SWITCH_LEVEL)
+    if (isOn) await consensus.commit({ kind: 'switch-shards', cid, from, to }, call)
+    // Whatever the result is, the root keeps only the shards that it references afterwards.
+    await shards.finish(cid, [...former, ...fresh], own)
+    if (!isOn)
+      throw new FeatureOffError(
+        `the lost shards of ${cid} cannot be replaced until all servers are upgraded. Or add the content again with --shard`
+      )
   }
 
   async refresh(consistency: ReadConsistency, call: AbortOptions = {}): Promise<boolean> {

@@ -167,6 +167,16 @@ export type Operation =
   /** Protects a pin against removal, or removes the protection. */
   | { readonly kind: 'protect'; readonly cid: CidString; readonly protected: boolean }
   /**
+   * Changes the last shard of a sharded root to `to`, but only if it is still `from`. Every claim stays as it is. Needs
+   * `SHARD_SWITCH_LEVEL`.
+   */
+  | {
+      readonly kind: 'switch-shards'
+      readonly cid: CidString
+      readonly from: CidString | undefined
+      readonly to: CidString
+    }
+  /**
    * Pins and unpins many CIDs in one command, for example for an import. The order of the changes has no meaning.
    * Unpinning a CID that is not in the pinset is not an error.
    */
@@ -316,6 +326,7 @@ export const KIND = {
   'token-create': 11,
   tokenRevoke: 12,
   protect: 13,
+  'switch-shards': 131,
   unpinUnchanged: 14,
   batchUntil: 15,
   'peer-admit': 16,
@@ -409,6 +420,9 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'protect':
       writer.u8(KIND.protect).u8(operation.protected ? 1 : 0)
       return writer.raw(cidToBytes(operation.cid))
+    case 'switch-shards':
+      writer.u8(KIND['switch-shards']).bytes(cidToBytes(operation.cid)).bytes(cidToBytes(operation.to))
+      return operation.from === undefined ? writer : writer.raw(cidToBytes(operation.from))
     case 'batch':
       if (operation.untilMs === undefined) writer.u8(KIND.batch)
       else writer.u8(KIND.batchUntil).varint(operation.untilMs)

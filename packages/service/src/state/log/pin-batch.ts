@@ -223,6 +223,7 @@ export class PinBatch {
       case 'purge':
       case 'reallocate':
       case 'protect':
+      case 'switch-shards':
       case 'batch':
       case 'series-write':
         return this.pins.perform(index, operation)

@@ -76,6 +76,13 @@ type DecodedKind =
       readonly to: readonly PeerIdString[]
     }
   | { readonly kind: 'protect'; readonly cid: CidString; readonly cidBytes: Uint8Array; readonly protected: boolean }
+  | {
+      readonly kind: 'switch-shards'
+      readonly cid: CidString
+      readonly cidBytes: Uint8Array
+      readonly from: CidString | undefined
+      readonly to: CidString
+    }
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: true }
   | { readonly kind: 'error'; readonly code: 'MALFORMED' | 'UNSUPPORTED'; readonly message: string }
 
@@ -202,6 +209,11 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       const isProtected = reader.u8() === 1
       const cidBytes = reader.raw(reader.remaining)
       return { kind: 'protect', cid: cidFromBytes(cidBytes), cidBytes, protected: isProtected }
+    }
+    case KIND['switch-shards']: {
+      const [cidBytes, to] = [reader.bytes(), cidFromBytes(reader.bytes())]
+      const from = reader.remaining === 0 ? undefined : cidFromBytes(reader.raw(reader.remaining))
+      return { kind: 'switch-shards', cid: cidFromBytes(cidBytes), cidBytes, from, to }
     }
     case KIND.tokenRevoke:
       return ended(reader, { kind: 'token-revoke', id: reader.string() })

@@ -88,7 +88,16 @@ const NOTHING = new Uint8Array(0)
 
 type Command<Kind> = Extract<DecodedOperation, { kind: Kind }>
 export type PinCommand = Command<
-  'pin' | 'unpin' | 'unpin-unchanged' | 'replace' | 'purge' | 'reallocate' | 'protect' | 'batch' | 'series-write'
+  | 'pin'
+  | 'unpin'
+  | 'unpin-unchanged'
+  | 'replace'
+  | 'purge'
+  | 'reallocate'
+  | 'protect'
+  | 'switch-shards'
+  | 'batch'
+  | 'series-write'
 >
 
 export class PinWrites {
@@ -235,6 +244,8 @@ export class PinWrites {
       case 'reallocate':
       case 'protect':
         return this.#changeShared(step, command)
+      case 'switch-shards':
+        return this.#switchShards(step, command)
       case 'batch':
         return this.#many(step, command)
       case 'series-write':
@@ -516,6 +527,15 @@ export class PinWrites {
     const after = derivePin(before.claims, { ...before.pin, ...changed })
     const value = usesClaims(step, before) ? encodeClaims(after) : encodePin(after.pin)
     return this.#store(step, command.cidBytes, value, changeOf(after, before))
+  }
+
+  #switchShards({ index }: CommandContext, { cid, cidBytes, from, to }: Command<'switch-shards'>): CommandOutcome {
+    const step = stepAt(index)
+    const before = this.#read(step, cidBytes)
+    if (before?.pin.type !== 'meta-pin' || before.pin.reference !== from)
+      return this.#failed(step, 'PIN_CHANGED', `cannot give ${cid} new shards: it was removed or pinned again`)
+    const after = derivePin(before.claims, { ...before.pin, reference: to })
+    return this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
   }
 
   #read({ scope }: CommandContext, cidBytes: Uint8Array): StoredPin | undefined {

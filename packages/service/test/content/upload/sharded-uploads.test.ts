@@ -1,13 +1,15 @@
 /** Uploads that are spread over several peers, with an IPFS node in memory. */
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { defaultAddOptions, defaultPinOptions } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
 import { DAG_CBOR, DAG_PB, linksOf, parseCid, RAW } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { archiveOf } from '../../../../ipfs/src/kubo/car-batch.ts'
 import { node, randomBlock, streamOf } from '../../../../ipfs/test/blocks.ts'
+import { SHARD_SWITCH_LEVEL } from '../../../src/state/feature-levels.ts'
+import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { fileOf as file, openServer, type SingleServer } from '../../pins/single-server.ts'
 
 /** The first one of each upload first. */
@@ -127,4 +129,56 @@ it('gives stored content new shards, with requests that a client can send to a s
   assert.notEqual(after.reference, before.reference)
   assert.deepEqual([after.type, after.name, after.replicationFactorMin], ['meta-pin', 'big', 2])
   assert.equal(server.world.held, 0)
+})
+
+describe('the repair of lost shards', () => {
+  /** Returns a server with sharded content whose last list of blocks is lost. */
+  async function withLostShard(t: TestContext) {
+    const server = await openServer(t)
+    server.raft.level = SHARD_SWITCH_LEVEL
+    const cid = await server.addSharded(file(6))
+    const lost = (await server.pins.get(cid))!.reference!
+    server.blocks.delete(lost)
+    return { server, cid, lost }
+  }
+
+  it('changes no claim, and gives the operators none', async (t) => {
+    const { server, cid } = await withLostShard(t)
+    const repair = async (): Promise<void> => {
+      const before = (await server.state.claims(cid))!
+      server.blocks.delete(before.pin.reference!)
+      await server.uploads.mend(cid, {})
+      const { pin, claims } = (await server.state.claims(cid))!
+      const { reference } = pin
+      assert.notEqual(reference, before.pin.reference)
+      assert.deepEqual(
+        claims,
+        before.claims.map((claim) => ({ ...claim, pin: { ...claim.pin, reference } }))
+      )
+      assert.deepEqual((await shardsOf(server)).map((shard) => shard.cid).slice(1), [reference])
+    }
+    await repair()
+    const root = encodePin((await server.pins.get(cid))!)
+    await server.consensus.logPins([root], { claimant: 'mirror:dc2', replaces: 'operators' })
+    await repair()
+  })
+
+  it('does not undo an unpin, and leaves no shards then', async (t) => {
+    const { server, cid } = await withLostShard(t)
+    const pinMany = server.pins.pinMany.bind(server.pins)
+    t.mock.method(server.pins, 'pinMany', async (...asked: Parameters<typeof pinMany>) => {
+      const refusals = await pinMany(...asked)
+      if (asked[0][0]!.options.metadata['shard-of'] === cid) await server.pins.unpin(cid)
+      return refusals
+    })
+    await server.uploads.mend(cid, {})
+    assert.deepEqual(await server.pinned(), [])
+  })
+
+  it('is refused while a server of the last release could not apply it', async (t) => {
+    const { server, cid, lost } = await withLostShard(t)
+    server.raft.level = SHARD_SWITCH_LEVEL - 1
+    await assert.rejects(server.uploads.mend(cid, {}), { name: 'FeatureOffError' })
+    assert.deepEqual((await shardsOf(server)).map((shard) => shard.cid).slice(1), [lost])
+  })
 })

@@ -17,6 +17,7 @@ import { KuboReader } from '@quorate/ipfs/kubo-reader'
 import { saveConfig } from '../../../node/data-folder/config-file.ts'
 import { readOwnConfig } from '../../../node/data-folder/edit-config.ts'
 import { writeMarker } from '../../../node/data-folder/markers.ts'
+import { refuseOthersFolder } from '../../../node/data-folder/ownership.ts'
 import { folderLayout, homeFolder } from '../../../node/data-folder/paths.ts'
 import { createLogging } from '../../../node/telemetry/logger.ts'
 import { loadCommandConfig, lockUnlessRunning } from '../../../node/terminal/command-config.ts'
@@ -46,6 +47,7 @@ const oldConfigIn = (folder: string): string => join(folder, 'service.kubo.json'
 export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Promise<number> {
   const { folder, kuboRepo, settings = [] } = args
   await requireConfig(folder)
+  if (!args.dryRun) await refuseOthersFolder(folder)
   using parts = new DisposableStack()
   const isRunning = parts.use(await lockUnlessRunning(folder)) === undefined
   // The variables of the embedded node are meant for the new configuration. They are left out here so that they are not
