@@ -82,7 +82,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
         ? undefined
         : await writePidFile(options.pidFile, options.names?.['pid-file'] ?? '--pid-file')
     const configured = await readConfig(options, stopping.signal)
-    stores = [configured.consensus.raft.dataFolder]
+    const diskList = configured.ipfsConnector.kind === 'embedded' ? configured.ipfsConnector.disks : []
+    stores = [configured.consensus.raft.dataFolder, ...diskList.map(({ folder }) => folder)]
     if (configured.ipfsConnector.kind === 'ipfshttp') dropPreparedThread()
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
     logConfig(config, isNew, logger('config'))
