@@ -3,8 +3,10 @@ import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { decideOnChange, decideOnCompare } from '../../../src/pins/tracker/decide.ts'
+import { disownLostWrites } from '../../../src/pins/tracker/lost-writes.ts'
 import { queuedOperation, type TrackerConfig } from '../../../src/pins/tracker/operation.ts'
 import { type Entry, idOf, OperationStore } from '../../../src/pins/tracker/operation-store.ts'
+import { silent } from '../../cluster/consensus/fakes.ts'
 import { temporaryFolder, testPin } from '../../state/fixtures.ts'
 
 const config: TrackerConfig = {
@@ -94,4 +96,18 @@ describe('pins that were missed and are found by a comparison', () => {
       [older, missed, newer].map((pin) => idOf(pin!.cid))
     )
   })
+})
+
+it('disowns its leases in a recovery, and still knows which pins it holds', async (t) => {
+  const folder = await temporaryFolder(t)
+  const [id, held] = [idOf(testPin(1).cid), { operation: undefined, held: true }]
+  const before = await OperationStore.open(folder, config)
+  await before.write([{ id, before: { ...held, held: false }, after: held }])
+  const ofLeases = await before.ensureId()
+  await before.close()
+  await disownLostWrites(folder, false, silent)
+  const after = await OperationStore.open(folder, config)
+  const found = [(await after.ensureId()) === ofLeases, await after.entries([id])]
+  await after.close()
+  assert.deepEqual(found, [false, [held]])
 })
