@@ -9,9 +9,6 @@ it('a node of another cluster is refused, and told how a node of its role moves'
   filter.clusterId = 'ours'
   const node = { name: 'a', peerId: 'A', datacenter: 'dc1', tags: { cluster: 'theirs' } } as unknown as Member
   assert.match(filter.refusal({ ...node, role: 'server' }) ?? '', /remove its folder raft, and start it with --server/)
-  assert.match(
-    filter.refusal({ ...node, role: 'client' }) ?? '',
-    /remove its file client\.json, and start it with --join/
-  )
+  assert.match(filter.refusal({ ...node, role: 'client' }) ?? '', /stop it, and start it with --bootstrap/)
   assert.equal(filter.refusal({ ...node, role: 'client', tags: { cluster: 'ours' } }), undefined)
 })
