@@ -96,13 +96,19 @@ export class Cluster {
     }
   }
 
-  /** Starts a new peer. If there is no member, it forms a new cluster. */
-  async join(disks?: readonly string[], isClient = false, name?: string): Promise<void> {
+  /**
+   * Starts a new peer. If there is no member, it forms a new cluster.
+   *
+   * @param isClient - `flag` if only `--client` at its first start makes it a client, and not its settings
+   */
+  async join(disks?: readonly string[], isClient: boolean | 'flag' = false, name?: string): Promise<void> {
     if (this.peers.length === 0) await this.#beginGeneration()
     const peer = await this.#init(disks, isClient ? 'client' : 'server', name)
     if (this.storing !== undefined) await this.#admit(peer)
     const servers = this.running.filter((other) => !other.isClient)
-    await peer.start(...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
+    if (isClient === 'flag') await peer.configure('cluster.role', undefined)
+    const flags = isClient === 'flag' ? ['--client'] : []
+    await peer.start(...flags, ...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
     this.#enter(peer)
     // A storing member has no gossip. It would be cut off if its servers were removed before it has heard of the new one.
     const file = this.storing?.isRunning && !isClient ? join(this.storing.daemon.folder, 'client.json') : undefined
@@ -110,6 +116,12 @@ export class Cluster {
       await until('the storing member knows the server', async () =>
         (await readFile(file, 'utf8')).includes(peer.daemon.address)
       )
+  }
+
+  /** Lets a member of the old cluster join the recovered server. */
+  async rejoin(peer: Peer, recovered: Peer): Promise<void> {
+    if (this.storing !== undefined) await this.#admit(peer, ...(peer === this.storing ? ['--store-only'] : []))
+    await peer.start('--bootstrap', recovered.daemon.address)
   }
 
   async #beginGeneration(): Promise<void> {

@@ -15,9 +15,10 @@ import { OPERATIONS } from './operations/index.ts'
 import { whileCollecting } from './operations/overlaps.ts'
 import { judgeBackups } from './operations/restore.ts'
 import { whileFull } from './operations/space.ts'
+import { whileWriting } from './operations/writer.ts'
 import { removeFolder } from './peer.ts'
 import { settleReplacements } from './replacements.ts'
-import { formatStep, type Script, type Step } from './script.ts'
+import { type Args, formatStep, type Script, type Step } from './script.ts'
 import { askAsStranger, checkWithdrawn } from './strangers.ts'
 import { DURING_TAKEDOWN, endTakedown } from './takedown.ts'
 import { awaitGivingWay } from './trees.ts'
@@ -151,8 +152,10 @@ async function perform(world: World, step: Step, platform: Platform): Promise<bo
   const { name, args } = step
   const { usesClaims, isSlow, options = {}, ...operation } = OPERATIONS[name]!
   const isBesideGc = args['under-gc'] !== undefined && 'under-gc' in options
+  const alone = (own: Args) => (isBesideGc ? whileCollecting(operation.run) : operation.run)(world, own)
+  const isBesideWriter = args.writer !== undefined && 'writer' in options
   const once = () =>
-    platform.around(world, step, () => (isBesideGc ? whileCollecting(operation.run) : operation.run)(world, args))
+    platform.around(world, step, () => (isBesideWriter ? whileWriting(world, step, alone) : alone(args)))
   const run = args.full !== undefined && 'full' in options ? () => whileFull(world, name, args, once) : once
   if (isSlow && !usesClaims && world.entries.every(({ owed }) => owed === NOTHING)) return false
   if (!DURING_TAKEDOWN.includes(name)) await endTakedown(world)

@@ -47,6 +47,8 @@ export class Tree {
   readonly held = new Map<Peer, { readonly root: Entry; readonly startCount: number }>()
   /** The roots from `held` that must survive, because their peers were still down when a fault destroyed the current version. */
   readonly lastVersions = new Map<Peer, Entry>()
+  /** Only in a backup that was made during writes: the versions that the tree had meanwhile. The backup has one of them. */
+  candidates: readonly Tree[] = []
   /** The new path of each file that was renamed, by its old path. */
   readonly #renamed = new Map<string, string>()
   readonly #retention: 'soft' | 'firm'

@@ -204,9 +204,26 @@ export async function entryOfFolder(world: World, tree: Tree, path: string): Pro
   return world.entryOfTree(cid, (await readDag(world, cid, 1, demandNow)).blocks, new Map())
 }
 
+/** Finds out which of its candidates a backup had. Call it after the restore, and before the model follows that. */
+async function restoredVersion(world: World, saved: Tree): Promise<Tree> {
+  if (saved.candidates.length === 0) return saved
+  const tree = world.tree(saved.owner)
+  const { files } = clientFor(world, tree)
+  const [{ root }, { entries }] = [await files.status(), await files.list()]
+  const folderOf = (version: Tree): string => `restored-${version.root!.item.cid.slice(-8)}`
+  const listed = saved.candidates.filter((it) => entries.some(({ name }) => name === folderOf(it)))
+  const version =
+    saved.candidates.find((it) => it.root!.item.cid === root) ??
+    listed.find((it) => !tree.contents.has(`/${folderOf(it)}`)) ??
+    listed[0]
+  demandNow(version !== undefined, 'not-restored', `the backup has no version that ${tree.name} had while it was made`)
+  return version
+}
+
 /** Call it after a backup with these trees was restored. */
 export async function restoreTrees(world: World, trees: readonly Tree[]): Promise<void> {
-  for (const saved of trees) {
+  for (const each of trees) {
+    const saved = await restoredVersion(world, each)
     const tree = world.tree(saved.owner)
     const { replicationFactorMin: min, isPublic = false } = await clientFor(world, tree).files.status()
     const copies = min < 0 ? Infinity : min

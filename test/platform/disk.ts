@@ -166,6 +166,7 @@ function openSync(path: Loose, given: string | number | null, mode?: number): nu
 function readSync(fd: number, buffer: Loose, ...rest: Loose[]): number {
   const { tables } = disk()
   const table = tables.get(fd)
+  kernel.block(kernel.current.machine.readMs)
   if (table === undefined) return real.readSync(fd, buffer, ...(rest as []))
   const length = table.copy(buffer)
   tables.set(fd, table.subarray(length))

@@ -18,6 +18,8 @@ export class Machine {
   readonly losesLargePacketsTo = new Set<Machine>()
   /** The mean time of a sync. */
   syncMs = 1
+  /** For how long each read from an open file blocks its thread. */
+  readMs = 0
   /** The share of its writes and syncs that fail with EIO. */
   errorRate = 0
   /** All its folders are on one file system of this size. */

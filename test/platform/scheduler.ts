@@ -15,7 +15,7 @@ const READING_MS = 0.002
 const realSetImmediate = setImmediate
 
 export interface Task {
-  readonly dueMs: number
+  dueMs: number
   readonly order: number
   /** Undefined for work of the operating system, which also runs while a process is frozen. */
   readonly thread: Thread | undefined
@@ -38,6 +38,8 @@ export class Thread {
   frozen: Task[] | undefined
   /** Only on a main thread: how far its clock is ahead of its machine's clock. */
   skewMs = 0
+  /** While it waits for a slow disk, its clock is ahead of the simulation, and its further tasks wait until this time. */
+  blockedUntilMs = 0
   isAlive = true
   onIdle = (): void => undefined
   onError = (_error: unknown): void => undefined
@@ -121,7 +123,12 @@ export class Kernel {
 
   readClock(): number {
     this.nowMs += READING_MS
-    return this.nowMs
+    return Math.max(this.nowMs, this.current.blockedUntilMs)
+  }
+
+  /** Lets a synchronous call of the running thread take time, in which the other threads go on. */
+  block(ms: number): void {
+    if (ms > 0) this.current.blockedUntilMs = Math.max(this.nowMs, this.current.blockedUntilMs) + ms
   }
 
   /** Returns a delay between a half and one and a half of `meanMs`. One in a hundred is ten times as long. */
@@ -161,6 +168,11 @@ export class Kernel {
       if (run === undefined || thread?.isAlive === false) continue
       if (thread?.main.frozen !== undefined) {
         thread.main.frozen.push(task)
+        continue
+      }
+      if (thread !== undefined && thread.blockedUntilMs > Math.max(this.nowMs, task.dueMs)) {
+        task.dueMs = thread.blockedUntilMs
+        this.push(task)
         continue
       }
       this.nowMs = Math.max(this.nowMs, task.dueMs) + TASK_MS

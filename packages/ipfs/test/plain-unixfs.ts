@@ -27,6 +27,16 @@ export function decodePlain({ cid, bytes }: IpfsBlock): PlainNode {
   }
 }
 
+/** Returns the bytes that the root of a file would have without its mode and time, or undefined if it has neither. */
+export function withoutAttributes({ cid, bytes }: IpfsBlock): Uint8Array | undefined {
+  if (CID.parse(cid).code === 0x55) return undefined
+  const { Data, Links } = decode(bytes)
+  const { type, data, blockSizes } = UnixFS.unmarshal(Data!)
+  if (type !== 'file') return undefined
+  const plain = encode({ Data: new UnixFS({ type, blockSizes, ...(data && { data }) }).marshal(), Links })
+  return plain.length < bytes.length ? plain : undefined
+}
+
 /** A block with the total size of the DAG below it. */
 export interface SizedBlock extends IpfsBlock {
   readonly dagBytes: number

@@ -22,7 +22,7 @@ import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { isOwed } from '../trees.ts'
 import { demand, type World } from '../world.ts'
-import { FLAG, type Operations, PEER } from './operation.ts'
+import { FLAG, type Operations, PEER, WRITER } from './operation.ts'
 import { pinOperations } from './pins.ts'
 import { undoOperations } from './undo.ts'
 
@@ -109,6 +109,7 @@ export const backupOperations: Operations = {
     usesClaims: true,
     args: { at: PEER },
     options: {
+      ...WRITER,
       names: FLAG,
       damage: ['blocks-empty', 'blocks-half', 'blocks-gone', 'index-half', 'index-gone', 'pins-half', 'pins-gone']
     },

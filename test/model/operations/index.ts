@@ -6,6 +6,7 @@ import type { Args } from '../script.ts'
 import { backupOperations } from './backups.ts'
 import { datacenterOperations } from './datacenters.ts'
 import { faultOperations } from './faults.ts'
+import { linkOperations } from './links.ts'
 import { nameOperations } from './names.ts'
 import { offlineOperations } from './offline.ts'
 import type { Operations } from './operation.ts'
@@ -14,6 +15,7 @@ import { ownerReplaceOperations } from './owner-replace.ts'
 import { ownerOperations } from './owners.ts'
 import { peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
+import { recoverOperations } from './recover.ts'
 import { replaceOperations } from './replace.ts'
 import { restoreOperations } from './restore.ts'
 import { rollbackOperations } from './rollback.ts'
@@ -38,6 +40,8 @@ export const OPERATIONS: Operations = {
   ...peerOperations,
   ...faultOperations,
   ...offlineOperations,
+  ...recoverOperations,
+  ...linkOperations,
   'await-expiry': { run: (world) => untilExpired(world) },
   /** Ends the faults and judges the cluster, because few operations apply while a peer is down or harmed. */
   mend: {
@@ -136,6 +140,12 @@ const TREE_FEATURES: Readonly<Record<string, Feature>> = {
     options: ['item', 'as'],
     weight: () => 3
   },
+  busyMoves: {
+    operations: ['drain', 'undrain', 'tree-repair', 'peers-rm'],
+    options: ['writer'],
+    weight: ({ peers }) => (peers ? 7 : 0)
+  },
+  busyUpkeep: { operations: ['tree-cp', 'tree-repair', 'backup', 'erase'], options: ['writer'], weight: () => 3 },
   together: { operations: ['add-together', 'tree-write-together', 'rm-small', 'add-together'], weight: () => 2 }
 }
 
@@ -313,8 +323,17 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   recoveries: {
     operations: ['recover', 'rm', 'restore'],
-    options: ['lose'],
-    weight: ({ peers, mirror, clock, storing }) => (mirror || clock || storing ? 0 : peers ? 3 : 1)
+    options: ['lose', 'peer'],
+    weight: ({ peers, mirror, clock }) => (mirror || clock ? 0 : peers ? 3 : 1)
+  },
+  lateRecoveries: {
+    operations: ['tree-write', 'recover-behind'],
+    options: ['client'],
+    weight: ({ peers, mirror, clock }) => (mirror || clock || !peers ? 0 : 9)
+  },
+  badLinks: {
+    operations: ['bad-link'],
+    weight: ({ peers, client, clock }) => (peers === '3' && !client && !clock ? 6 : 0)
   },
   storing: {
     operations: ['restart-storing', 'pin', 'drain', 'undrain'],

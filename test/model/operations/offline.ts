@@ -1,33 +1,23 @@
-/** The commands that change a stopped server: `state import` and `recover`. */
+/** `state import`, which changes a stopped server. */
 
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { run } from '../../e2e/support/daemon.ts'
 import { ONE_COPY } from '../model.ts'
-import { type Peer, removeFolder } from '../peer.ts'
+import type { Peer } from '../peer.ts'
 import { isNamed } from '../replacements.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
 import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
 import { pinOperations } from './pins.ts'
 
-async function service({ daemon }: Peer, ...words: string[]): Promise<string> {
+export async function service({ daemon }: Peer, ...words: string[]): Promise<string> {
   const { code, stdout, stderr } = await run(daemon.programs.service, ['--config', daemon.folder, ...words])
   demandNow(code === 0, 'error', `${words[0]} ends with ${code}: ${stdout}${stderr}`)
   return stdout
 }
 
-/** Chooses the server as `docs/operate/lost-majority.md` does. */
-async function withLongestLog(servers: readonly Peer[]): Promise<Peer> {
-  const ends = []
-  for (const peer of servers) {
-    const [, term, entry] = /term (\d+), entry (\d+)/.exec(await service(peer, 'recover', '--dry-run'))!
-    ends.push({ peer, term: Number(term), entry: Number(entry) })
-  }
-  return ends.sort((one, other) => other.term - one.term || other.entry - one.entry)[0]!.peer
-}
-
-const isQuiet = ({ cluster, entries }: World): boolean =>
+export const isQuiet = ({ cluster, entries }: World): boolean =>
   cluster.isWhole &&
   cluster.mirror === undefined &&
   !cluster.hasSkewedServer &&
@@ -79,31 +69,6 @@ export const offlineOperations: Operations = {
         older.release('operator')
       }
       if (!isSpared && entry.claims.get('operator') === claim) entry.release('operator')
-      return true
-    }
-  },
-
-  /** All peers are killed, and a new cluster is made from one server. With `lose`, the other servers have lost their consensus data. */
-  recover: {
-    isSlow: true,
-    options: { lose: ['raft'] },
-    async run(world, args) {
-      const { cluster } = world
-      if (!isQuiet(world) || cluster.storing !== undefined) return false
-      await world.eventually(() => cluster.pins())
-      world.hadFault = true
-      await Promise.all(cluster.peers.map(({ daemon }) => daemon.stop('SIGKILL')))
-      const chosen = await withLongestLog(cluster.servers)
-      for (const { daemon } of cluster.servers.filter((peer) => args.lose && peer !== chosen))
-        for (const folder of ['raft', 'state']) await removeFolder(join(daemon.folder, folder))
-      await service(chosen, 'recover', '--yes', '--peers', cluster.servers.map(({ daemon }) => daemon.id).join(','))
-      await chosen.start()
-      for (const peer of cluster.peers) if (peer !== chosen) await peer.start('--bootstrap', chosen.daemon.address)
-      await world.eventually(() => cluster.pins())
-      cluster.generation++
-      // A peer that joins another cluster never unpins what that cluster does not know of, because it may be the last copy.
-      cluster.mayKeepGarbage ||= cluster.peers.length > 1
-      cluster.isUsedUp = true
       return true
     }
   }

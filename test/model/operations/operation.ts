@@ -31,6 +31,8 @@ export const FLAG = ['yes']
 export const UNDER_GC = { 'under-gc': ['0', '10', 'long', 'long'] }
 /** The content store of this peer has no room during the step. */
 export const FULL = { full: ['all', 'all', '1', '1', '2'] }
+/** Small writes to the operators' tree go on throughout the step, which must end all the same. */
+export const WRITER = { writer: FLAG }
 export const COPIES = { copies: ['1', '1', '1', '2', '2', '1-2', '2-3'], on: PEER }
 /** The flags `--private` and `--public`. */
 export const PRIVACY = { as: ['private', 'private', 'public'] }

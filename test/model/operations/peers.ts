@@ -8,7 +8,7 @@ import { UNFETCHABLE } from '../items.ts'
 import { checkContent, judgeReports } from '../judge.ts'
 import { packBytes } from '../peer.ts'
 import { demand, Undecided } from '../world.ts'
-import { FLAG, ITEM, type Operations, PEER, UNDER_GC } from './operation.ts'
+import { FLAG, ITEM, type Operations, PEER, UNDER_GC, WRITER } from './operation.ts'
 
 /** A move may be stuck with reason. The user then interrupts the command, and goes on. */
 const MOVE_MS = 8000
@@ -82,18 +82,19 @@ export const peerOperations: Operations = {
   drain: {
     isSlow: true,
     args: { peer: PEER, at: PEER },
-    options: UNDER_GC,
-    async run({ cluster, entries }, args) {
+    options: { ...UNDER_GC, ...WRITER },
+    async run({ cluster, entries, patienceMs }, args) {
       const peer = cluster.peer(args.peer)
       const client = cluster.client(args.at)
       if (peer.isDrained || cluster.takers.length < 2) return false
       peer.isDrained = true
       for (const { keepers } of entries) keepers.delete(peer.daemon.id)
+      const signal = AbortSignal.timeout(args.writer ? patienceMs : MOVE_MS)
       try {
-        for await (const { stuck } of client.peerDrain(peer.daemon.id, { signal: AbortSignal.timeout(MOVE_MS) }))
-          if (stuck > 0) break
-      } catch {
-        // The judge decides whether the content has survived.
+        for await (const { stuck } of client.peerDrain(peer.daemon.id, { signal })) if (stuck > 0) break
+      } catch (error) {
+        // The writer runs only on a sound cluster. On any other, the judge decides whether the content has survived.
+        demand(args.writer === undefined, 'error', `the drain has failed: ${error}`)
       }
       return true
     }
@@ -137,6 +138,7 @@ export const peerOperations: Operations = {
   'peers-rm': {
     isSlow: true,
     args: { peer: PEER },
+    options: WRITER,
     async run(world, args) {
       const { cluster } = world
       const peer = cluster.peer(args.peer)
@@ -207,7 +209,7 @@ export const peerOperations: Operations = {
 
   join: {
     async run({ cluster }) {
-      if (cluster.peers.length === 3 || !cluster.isWhole) return false
+      if (cluster.peers.length >= 3 || !cluster.isWhole) return false
       await cluster.join()
       return true
     }

@@ -87,7 +87,8 @@ function exposeSaved({ pins, owners, trees }: Backup): void {
     ...[...owners.values()].flatMap((owner) => [...owner.pins])
   ]
   for (const [entry, { privacy, extent }] of claims) if (privacy !== 'private') entry.expose(extent)
-  for (const { roots, isPublic } of trees) for (const root of isPublic ? roots : []) root.expose()
+  for (const { roots, isPublic } of trees.flatMap((tree) => [tree, ...tree.candidates]))
+    for (const root of isPublic ? roots : []) root.expose()
 }
 
 /** Whether the cluster certainly has no pins, no content of owners and no trees. */

@@ -1,9 +1,9 @@
 /** Denying and erasing the first block of an item. Other items may have that block, or only those below it. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { isDeepStrictEqual } from 'node:util'
 import { ApiError, type ErasureReport } from '@quorate/client'
-import { collect, multihashOf } from '../../../packages/ipfs/test/blocks.ts'
+import { block, collect, multihashOf } from '../../../packages/ipfs/test/blocks.ts'
+import { withoutAttributes } from '../../../packages/ipfs/test/plain-unixfs.ts'
 import { UNFETCHABLE } from '../items.ts'
 import { ALL, type Entry, NOTHING } from '../model.ts'
 import type { Peer } from '../peer.ts'
@@ -11,7 +11,7 @@ import type { Args } from '../script.ts'
 import { checkRefused, checkWiped } from '../takedown.ts'
 import { canChange } from '../trees.ts'
 import { demand, type World } from '../world.ts'
-import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
+import { FLAG, ITEM, type Operations, PEER, WRITER } from './operation.ts'
 import { upload } from './pins.ts'
 
 /** The milliseconds from the request to the kill. An erasure takes about as long as the last. */
@@ -21,6 +21,26 @@ const isNeeded = (entry: Entry): boolean =>
   entry.mayStay ||
   entry.superseded !== undefined ||
   entry.pin.extent + entry.kept + entry.dropped + entry.inherited > NOTHING
+
+/** The keys of the files in these entries that differ from a variant only by a mode or a time, as WebDAV stores them. */
+function withAttributes(entries: readonly Entry[], variants: ReadonlySet<string>): Set<string> {
+  const found = entries
+    .flatMap(({ item }) => item.blocks)
+    .filter((one) => {
+      const plain = withoutAttributes(one)
+      return plain !== undefined && variants.has(multihashOf(block(plain, 0x70).cid))
+    })
+  return new Set(found.map(({ key }) => key))
+}
+
+/** The variants are those that can be computed, and the stored files that differ from them only by their attributes. */
+function checkVariants({ entries, trees }: World, name: string, found: Set<string>, computed: Set<string>): void {
+  const ofTrees = entries.filter(({ isOfTree }) => isOfTree)
+  const kept = ofTrees.filter(({ pin, owed }) => trees.size > 0 && pin.extent === ALL && owed === ALL)
+  const [least, most] = [kept, ofTrees].map((some) => computed.union(withAttributes(some, computed)))
+  const message = `the variants of ${name} lack [${[...least!.difference(found)]}], and include [${[...found.difference(most!)]}]`
+  demand(found.isSupersetOf(least!) && found.isSubsetOf(most!), 'not-erased', message)
+}
 
 /** Kills the asked peer during a request, and starts it again. @returns the answer, if it came before */
 async function interrupted<T>(world: World, peer: Peer, afterMs: string, request: Promise<T>): Promise<T | undefined> {
@@ -70,7 +90,7 @@ export const takedownOperations: Operations = {
   erase: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { interrupt: INTERRUPT, again: FLAG },
+    options: { interrupt: INTERRUPT, again: FLAG, ...WRITER },
     async run(world, args) {
       const { cluster } = world
       const entry = await world.entry(args.item)
@@ -82,7 +102,7 @@ export const takedownOperations: Operations = {
         name === UNFETCHABLE ? { cids: [], error: 'none' } : (await world.request(false, asked))!
       const keys = new Set([root.key, ...variants.map(multihashOf)])
       const expected = new Set([root.key, ...(error === undefined ? await world.items.variantKeys(entry.item) : [])])
-      demand(isDeepStrictEqual(keys, expected), 'not-erased', `${name} has the variants ${variants}`)
+      checkVariants(world, name, keys, expected)
       const hit = world.entries.filter(({ item }) => item.blocks.some(({ key }) => keys.has(key)))
       // The manual does not say whether a search finds a pin that lacks content.
       const isInDoubt = hit.some((it) => isNeeded(it) && it.owed < ALL && !keys.has(it.item.blocks[0]!.key))

@@ -37,7 +37,8 @@ import {
   type Operations,
   PEER,
   PRIVACY,
-  UNDER_GC
+  UNDER_GC,
+  WRITER
 } from './operation.ts'
 import { setLimits } from './owners.ts'
 import { pinOperations } from './pins.ts'
@@ -417,6 +418,24 @@ export const treeOperations: Operations = {
     }
     return { bytes: sizeOf(content), send, apply: isRefused ? undefined : () => tree.put(path, content) }
   }),
+
+  /** Lets the holders read a tree that is whole. They must find nothing. */
+  'tree-repair': {
+    args: { at: PEER },
+    options: WRITER,
+    async run(world, args) {
+      const { cluster, harmed, trees } = world
+      const tree = trees.get(undefined)
+      if (tree?.root === undefined || !isOwed(tree) || !cluster.isWhole || harmed.size > 0) return false
+      const repair = await world.request(false, () => cluster.client(args.at).files.repair())
+      demandNow(
+        repair!.problems.length === 0,
+        'false-loss',
+        `the repair of ${tree.name} finds ${JSON.stringify(repair)}`
+      )
+      return true
+    }
+  },
 
   snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: SNAPSHOT }),
   /** Pins a synced folder or the folder `/d`. Neither has the CID of an item. */

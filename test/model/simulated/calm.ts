@@ -39,7 +39,7 @@ export function checkQuiet(world: World): void {
 export function promptnessOf(world: World, { name, args }: Step): ((answer: unknown, ms: number) => void) | undefined {
   const { cluster, hadFault, harmed } = world
   if (!warningsOfStart.has(world)) warningsOfStart.set(world, cluster.logs.match(WARNING) ?? [])
-  if (hadFault || harmed.size > 0 || args.full || OPERATIONS[name]!.isSlow || DISTURBING.test(name))
+  if (hadFault || harmed.size > 0 || args.full || args.writer || OPERATIONS[name]!.isSlow || DISTURBING.test(name))
     disturbed.add(world)
   const isCalm = !disturbed.has(world) && world.isComplete && !cluster.setup.far && !cluster.setup.clock
   if (!isCalm || !PROMPT.test(name) || (args.amid ?? args['under-gc']) !== undefined) return undefined

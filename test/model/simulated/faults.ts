@@ -12,7 +12,7 @@ import { ApiError } from '@quorate/client'
 import { absentCid } from '../../e2e/support/content.ts'
 import { Random } from '../../nemesis/random.ts'
 import type { Machine } from '../../platform/machine.ts'
-import { cutPower, machineOf, moveApart } from '../../platform/simulate.ts'
+import { cutPower, loseLargePackets, machineOf, moveApart } from '../../platform/simulate.ts'
 import { pathOf } from '../operations/names.ts'
 import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
@@ -59,6 +59,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   cut: partition(true, true),
   mute: partition(true, false),
   deaf: partition(false, true),
+  mtu: ({ daemon }, others) => loseLargePackets(machineOf(daemon), others),
   freeze({ daemon: { pid } }) {
     process.kill(pid!, 'SIGSTOP')
     return () => process.kill(pid!, 'SIGCONT')
@@ -72,6 +73,9 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     return () => undefined
   }
 }
+
+/** The time of a read beside the option `writer`. With fast disks, no check of a tree would outlast a write. */
+const SLOW_READ_MS = 3
 
 /** A peer reads the free space of its disks every two seconds, and a full one reports it every second. */
 const SPACE_CHECK_MS = 3100
@@ -221,7 +225,10 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
     await ended
     return answer
   }
+  const slowed = args.writer ? cluster.members.map(({ daemon }) => machineOf(daemon)) : []
+  for (const machine of slowed) machine.readMs = SLOW_READ_MS
   const [outcome, fault] = await Promise.allSettled([run(), ended])
+  for (const machine of slowed) machine.readMs = 0
   world.deliver = undefined
   if (fault.status === 'rejected') throw fault.reason
   if (outcome.status === 'fulfilled') {

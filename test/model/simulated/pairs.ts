@@ -5,7 +5,7 @@ import type { Script } from '../script.ts'
 import { faultsFor } from './faults.ts'
 
 /** The options that are faults. `amid` has the name of its fault as its value. */
-const FAULT_OPTIONS = ['blackout', 'under-gc', 'full']
+const FAULT_OPTIONS = ['blackout', 'under-gc', 'full', 'writer']
 
 export class Pairs {
   readonly #seen = new Set<string>()
