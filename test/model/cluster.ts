@@ -111,10 +111,14 @@ export class Cluster {
     await peer.start(...flags, ...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
     this.#enter(peer)
     // A storing member has no gossip. It would be cut off if its servers were removed before it has heard of the new one.
-    const file = this.storing?.isRunning && !isClient ? join(this.storing.daemon.folder, 'client.json') : undefined
-    if (file !== undefined)
-      await until('the storing member knows the server', async () =>
-        (await readFile(file, 'utf8')).includes(peer.daemon.address)
+    if (this.storing !== undefined && !isClient) await this.untilKnown(peer, [this.storing])
+  }
+
+  /** Waits until the running clients and storing members among `members` have noted the address of a server. */
+  async untilKnown({ daemon: server }: Peer, members = this.members): Promise<void> {
+    for (const { daemon } of members.filter((peer) => peer.isRunning && (peer.isClient || peer === this.storing)))
+      await until(`${daemon.name} knows ${server.name}`, async () =>
+        (await readFile(join(daemon.folder, 'client.json'), 'utf8')).includes(server.address)
       )
   }
 

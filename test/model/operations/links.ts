@@ -45,9 +45,9 @@ export const linkOperations: Operations = {
       world.hadFault = true
       const machines = cluster.members.map(({ daemon }) => machineOf(daemon))
       const repair = loseLargePackets(machineOf(victim), machines, args.direction as 'in' | 'out' | undefined)
-      await succeeds('a pin', (signal) => client.pin(cid, { metadata: { large: 'x'.repeat(2000) }, signal }))
+      await succeeds('a pin', (signal) => client.pin(cid, { metadata: { large: 'x'.repeat(2000) } }, { signal }))
       const added = await succeeds('an upload', (signal) =>
-        collect(client.add([{ path: 'file', content: data }], { signal }))
+        collect(client.add([{ path: 'file', content: data }], {}, { signal }))
       )
       if (changesTree) {
         const path = `/link/${number}`

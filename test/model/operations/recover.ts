@@ -150,10 +150,11 @@ export const recoverOperations: Operations = {
       while (cluster.servers.length < 3) await cluster.join()
       if (args.client && cluster.servers.length === cluster.peers.length)
         await cluster.join(undefined, args.client === 'flag' ? 'flag' : true)
+      for (const server of cluster.servers) await cluster.untilKnown(server)
       const chosen = cluster.peer(args.peer, cluster.servers)
       const tree = world.tree(undefined)
       // The other holders drop the version to which the tree goes back.
-      const holders = await Array.fromAsync(tree.roots, ({ item }) => (isOwed(tree) ? holdersOf(world, item.cid) : []))
+      const holders = await Array.fromAsync(isOwed(tree) ? tree.roots : [], ({ item }) => holdersOf(world, item.cid))
       await faultOperations.stop!.run(world, { peer: String(cluster.peers.indexOf(chosen) + 1) })
       const missed = await missUploads(world)
       if (holders.every((it) => it.includes(chosen)) && canChange(world, tree) && (await isOnRunningPeers(world, tree)))
