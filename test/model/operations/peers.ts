@@ -1,6 +1,7 @@
 /** Collecting garbage, and moving content between peers and disks. */
 
 import { randomBytes } from 'node:crypto'
+import type { DrainProgress } from '@quorate/client/api'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { until } from '../../e2e/support/daemon.ts'
 import { harm, pinsOf, readCopies, readPinset } from '../copies.ts'
@@ -90,12 +91,16 @@ export const peerOperations: Operations = {
       peer.isDrained = true
       for (const { keepers } of entries) keepers.delete(peer.daemon.id)
       const signal = AbortSignal.timeout(args.writer ? patienceMs : MOVE_MS)
+      let last: DrainProgress | undefined
       try {
-        for await (const { stuck } of client.peerDrain(peer.daemon.id, { signal })) if (stuck > 0) break
+        for await (last of client.peerDrain(peer.daemon.id, { signal })) if (last.stuck > 0) break
       } catch (error) {
         // The writer runs only on a sound cluster. On any other, the judge decides whether the content has survived.
         demand(args.writer === undefined, 'error', `the drain has failed: ${error}`)
       }
+      // A pin stays allocated if no other peer can take it, but no copy may be left waiting for a check.
+      const isDone = last?.kept === 0 && last.stuck === 0
+      demand(args.writer === undefined || isDone, 'endless', `the drain gives up with ${JSON.stringify(last)}`)
       return true
     }
   },
@@ -155,6 +160,7 @@ export const peerOperations: Operations = {
       const isForced = !peer.isRunning && unforced.stdout.includes('--allow-loss')
       const { code, stdout, stderr } = isForced ? await remove('--allow-loss') : unforced
       const members = await world.eventually(() => others[0]!.daemon.client.id())
+      demand(args.writer === undefined || code === 0, 'endless', `peers rm ends with ${code}: ${stdout}${stderr}`)
       if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
         demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
         return true

@@ -92,6 +92,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2; tree-write item=a; share blackout; share at=2; tree-keep hours=0; snapshot-rm; gc; restart lose=index; backup',
   'answers a share only when it has its copies, although the tree has fewer':
     'cluster peers=3; tree-copies copies=1; tree-write item=a; share copies=3 amid=slow-link victim=2 after=1 for=5000',
+  'erases the copy that WebDAV has stored with its time':
+    'cluster disks=2 seed=1; tree-write path=/q at=1 item=a dav; add item=a at=1 copies=1; erase item=a at=1',
   'erases content that only a share keeps':
     'cluster; add item=a; tree-cp item=a; share; tree-keep hours=0; rm item=a; gc; erase item=a',
   'unpins the shards of a version that its name no longer keeps':
