@@ -32,6 +32,13 @@ it('gives four of five sequences several peers, and often takes trees through th
     assert.ok(shareOf(pattern) > 0.04, `${shareOf(pattern)} of the sequences match ${pattern}`)
 })
 
+it('often drains beside a writer, and often recovers a server that is behind', () => {
+  for (const pattern of [/; drain [^;]*writer/, /; recover-behind/]) {
+    const share = scripts.filter((script) => pattern.test(formatScript(script))).length / scripts.length
+    assert.ok(share > 0.3, `${share} of the sequences match ${pattern}`)
+  }
+})
+
 it('names the pairs of operation and fault that no sequence has had', () => {
   const pairs = new Pairs()
   pairs.add(parseScript('cluster; share amid=stalled-disk under-gc=0; add blackout'))

@@ -6,7 +6,7 @@
 import { Random } from '../nemesis/random.ts'
 import { LAYOUTS, SETTINGS } from './cluster.ts'
 import { ENCODINGS, INPUTS, VERSIONS } from './items.ts'
-import { BASICS, FEATURES, type Feature, OPERATIONS, TREES } from './operations/index.ts'
+import { BASICS, FEATURES, type Feature, OPERATIONS, PROCEDURES, TREES } from './operations/index.ts'
 import { ITEM, PEER } from './operations/operation.ts'
 import { type Args, parseScript, type Script, type Step } from './script.ts'
 
@@ -77,7 +77,9 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
     return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))
   }
 
+  const starts: number[] = []
   for (const round of rounds) {
+    starts.push(steps.length)
     const keys = [BASICS, TREES, ...round].flatMap(({ options = [] }) => options)
     const rates = new Map(keys.map((key) => [key, random.pick([0.4, 0.7, 1, 1])]))
     for (const name of namesOf(round, random)) {
@@ -88,7 +90,34 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
       steps.push({ name, args: Object.fromEntries(values) })
     }
   }
-  return [{ name: 'cluster', args: setup }, ...withDav(steps, seed)]
+  return [{ name: 'cluster', args: setup }, ...withDav(withProcedures(steps, starts, setup, seed), seed)]
+}
+
+/**
+ * Like `withDav`, it has random numbers of its own.
+ *
+ * @param starts - the first step of each round
+ */
+function withProcedures(steps: readonly Step[], starts: readonly number[], setup: Args, seed: number): Step[] {
+  // A sequence with large items has a single round, and is slow enough.
+  if (starts.length === 1) return [...steps]
+  const random = new Random(Math.imul(seed, 0x1656_67b1))
+  const inserted = PROCEDURES.filter(({ rate }) => random.next() < rate(setup)).map(({ script, isLast }) => {
+    const at = isLast ? steps.length : random.pick(starts.slice(1))
+    // Its steps have the same item and the same peers.
+    const shared: Record<string, string | undefined> = {
+      item: steps.slice(0, at).findLast(({ args }) => args.item !== undefined)?.args.item ?? 'a'
+    }
+    const own = parseScript(script).map(({ name, args: given }) => {
+      const { args = {}, options = {} } = OPERATIONS[name]!
+      const drawn = [...Object.entries(args), ...Object.entries(options).filter(() => random.next() < 0.1)]
+      for (const [key, of] of drawn) shared[key] ??= random.pick(of)
+      return { name, args: { ...Object.fromEntries(drawn.map(([key]) => [key, shared[key]])), ...given } }
+    })
+    return { at, own }
+  })
+  const before = (index: number): Step[] => inserted.flatMap(({ at, own }) => (at === index ? own : []))
+  return [...steps.flatMap((step, index) => [...before(index), step]), ...before(steps.length)]
 }
 
 /** It has random numbers of its own, so that the other draws do not depend on it. */

@@ -140,12 +140,6 @@ const TREE_FEATURES: Readonly<Record<string, Feature>> = {
     options: ['item', 'as'],
     weight: () => 3
   },
-  busyMoves: {
-    operations: ['drain', 'undrain', 'tree-repair', 'peers-rm'],
-    options: ['writer'],
-    weight: ({ peers }) => (peers ? 7 : 0)
-  },
-  busyUpkeep: { operations: ['tree-cp', 'tree-repair', 'backup', 'erase'], options: ['writer'], weight: () => 3 },
   together: { operations: ['add-together', 'tree-write-together', 'rm-small', 'add-together'], weight: () => 2 }
 }
 
@@ -326,15 +320,6 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     options: ['lose', 'peer'],
     weight: ({ peers, mirror, clock }) => (mirror || clock ? 0 : peers ? 3 : 1)
   },
-  lateRecoveries: {
-    operations: ['tree-write', 'recover-behind'],
-    options: ['client'],
-    weight: ({ peers, mirror, clock }) => (mirror || clock || !peers ? 0 : 9)
-  },
-  badLinks: {
-    operations: ['bad-link'],
-    weight: ({ peers, client, clock }) => (peers === '3' && !client && !clock ? 6 : 0)
-  },
   storing: {
     operations: ['restart-storing', 'pin', 'drain', 'undrain'],
     options: ['lose', 'on'],
@@ -351,3 +336,28 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   takedowns: { operations: ['deny', 'erase', 'add', 'stop', 'erase'], options: ['interrupt', 'again'], weight: () => 3 }
 }
+
+/** What an operator does to a cluster that is in use. */
+export interface Procedure {
+  /** Its steps. The arguments that they do not name are drawn. */
+  readonly script: string
+  /** The share of the sequences with this setup that have it. */
+  readonly rate: (setup: Args) => number
+  /** Set if it adds peers, which would slow down the rounds after it. */
+  readonly isLast?: boolean
+}
+
+/** A sequence has these between its rounds. They are so slow that a search would rarely reach them as features. */
+export const PROCEDURES: readonly Procedure[] = [
+  { script: 'mend; drain writer; undrain', rate: ({ peers }) => (peers === '3' ? 0.7 : peers ? 0.3 : 0) },
+  { script: 'mend; tree-repair writer', rate: () => 0.1 },
+  { script: 'mend; backup writer', rate: () => 0.1 },
+  { script: 'mend; add; tree-cp; erase writer', rate: () => 0.1 },
+  { script: 'mend; bad-link', rate: ({ peers, client, clock }) => (peers === '3' && !client && !clock ? 0.4 : 0) },
+  { script: 'mend; peers-rm writer', rate: ({ peers, clock }) => (peers && !clock ? 0.2 : 0), isLast: true },
+  {
+    script: 'mend; await-expiry; recover-behind',
+    rate: ({ mirror, clock }) => (mirror || clock ? 0 : 0.6),
+    isLast: true
+  }
+]

@@ -142,8 +142,8 @@ export const recoverOperations: Operations = {
    */
   'recover-behind': {
     isSlow: true,
-    args: { peer: PEER },
-    options: { client: ['configured', 'configured', 'flag'], lose: ['raft'] },
+    args: { peer: PEER, client: ['configured', 'configured', 'configured', 'flag'] },
+    options: { lose: ['raft'] },
     async run(world, args) {
       const { cluster } = world
       if (!isQuiet(world) || cluster.setup.clock || world.harmed.size > 0) return false
