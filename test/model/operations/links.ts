@@ -15,9 +15,13 @@ import { type Operations, PEER } from './operation.ts'
 const REQUEST_MS = 20_000
 /** After this time, the requests that were stalled on the link have arrived. */
 const STALLED_MS = 5000
+/** The time between two pins, in which a leader that has given way could return. */
+const PAUSE_MS = 3000
+/** The entry of such a pin does not fit into a packet. */
+const LARGE = { metadata: { large: 'x'.repeat(2000) } }
 
 export const linkOperations: Operations = {
-  /** The link of one of three servers is bad. A pin, an upload and a write to a tree must succeed at one of the other two. */
+  /** The link of one of three servers is bad. Pins, an upload and a write to a tree must succeed at one of the other two. */
   'bad-link': {
     usesClaims: true,
     isSlow: true,
@@ -31,7 +35,8 @@ export const linkOperations: Operations = {
       const healthy = cluster.servers.filter(({ daemon }) => daemon !== victim)
       const { client } = cluster.peer(args.at, healthy).daemon
       const number = ++world.treeChanges
-      const [cid, data] = [inlineCid(2 ** 30 + number), randomBytes(5000)]
+      const cids = [0, 1, 2, 3].map((at) => inlineCid(2 ** 30 + 4 * number + at))
+      const data = randomBytes(5000)
       // With fewer copies, the bad link may lead to the only holder.
       const tree = world.tree(undefined)
       const changesTree = (tree.copies ?? Infinity) === Infinity && canChange(world, tree) && world.harmed.size === 0
@@ -45,7 +50,12 @@ export const linkOperations: Operations = {
       world.hadFault = true
       const machines = cluster.members.map(({ daemon }) => machineOf(daemon))
       const repair = loseLargePackets(machineOf(victim), machines, args.direction as 'in' | 'out' | undefined)
-      await succeeds('a pin', (signal) => client.pin(cid, { metadata: { large: 'x'.repeat(2000) } }, { signal }))
+      // This pin may fail. At a leader, it makes the log that only the bad link leads to the longest one.
+      const own = victim.client.pin(cids[0]!, LARGE, { signal: AbortSignal.timeout(REQUEST_MS) }).catch(() => undefined)
+      for (const cid of cids.slice(1)) {
+        await delay(PAUSE_MS)
+        await succeeds('a pin', (signal) => client.pin(cid, LARGE, { signal }))
+      }
       const added = await succeeds('an upload', (signal) =>
         collect(client.add([{ path: 'file', content: data }], {}, { signal }))
       )
@@ -58,9 +68,10 @@ export const linkOperations: Operations = {
         tree.copies = Infinity
       }
       repair()
+      await own
       await delay(STALLED_MS)
       await world.eventually(() => cluster.pins())
-      for (const each of [cid, added.at(-1)!.cid!]) await world.request(false, () => client.unpin(each))
+      for (const cid of [...cids, added.at(-1)!.cid!]) await world.request(cid === cids[0], () => client.unpin(cid))
       if (changesTree) await followTree(world, tree, true)
       return true
     }
