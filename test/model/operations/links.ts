@@ -4,9 +4,11 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { inlineCid } from '../../e2e/support/content.ts'
+import { until } from '../../e2e/support/daemon.ts'
 import { leaderOf } from '../../e2e/support/leader.ts'
 import { isSimulating } from '../../platform/scheduler.ts'
 import { loseLargePackets, machineOf } from '../../platform/simulate.ts'
+import type { Cluster } from '../cluster.ts'
 import { canChange, followTree } from '../trees.ts'
 import { Violation } from '../world.ts'
 import { type Operations, PEER } from './operation.ts'
@@ -20,16 +22,33 @@ const PAUSE_MS = 3000
 /** The entry of such a pin does not fit into a packet. */
 const LARGE = { metadata: { large: 'x'.repeat(2000) } }
 
+/** Gives the first server a priority, and waits until it leads. */
+async function prefer(cluster: Cluster, priority: string): Promise<void> {
+  const first = cluster.servers[0]!
+  await first.daemon.stop()
+  await first.configure('consensus.raft.priority', Number(priority))
+  await first.start()
+  const daemons = cluster.servers.map(({ daemon }) => daemon)
+  await until('the preferred server leads', async () => (await leaderOf(daemons)) === first.daemon)
+}
+
 export const linkOperations: Operations = {
   /** The link of one of three servers is bad. Pins, an upload and a write to a tree must succeed at one of the other two. */
   'bad-link': {
     usesClaims: true,
     isSlow: true,
-    args: { peer: ['leader', 'leader', 'leader', ...PEER], direction: ['both', 'out', 'in'], at: PEER },
+    args: {
+      peer: ['leader', 'leader', 'leader', ...PEER],
+      direction: ['both', 'out', 'in'],
+      at: PEER,
+      priority: ['0', '4']
+    },
     async run(world, args) {
       const { cluster } = world
       const isSound = cluster.isWhole && cluster.takers.length === cluster.peers.length
       if (!isSimulating || cluster.servers.length !== 3 || !isSound || cluster.hasSkewedServer) return false
+      world.hadFault = true
+      if (Number(args.priority ?? 0) > 0) await prefer(cluster, args.priority!)
       const leader = await leaderOf(cluster.servers.map(({ daemon }) => daemon))
       const victim = args.peer === 'leader' ? leader : cluster.peer(args.peer, cluster.servers).daemon
       const healthy = cluster.servers.filter(({ daemon }) => daemon !== victim)
@@ -47,7 +66,6 @@ export const linkOperations: Operations = {
             throw new Violation('no-majority', `${what} fails, although two of three servers are healthy: ${error}`)
           })
 
-      world.hadFault = true
       const machines = cluster.members.map(({ daemon }) => machineOf(daemon))
       const repair = loseLargePackets(machineOf(victim), machines, args.direction as 'in' | 'out' | undefined)
       // This pin may fail. At a leader, it makes the log that only the bad link leads to the longest one.

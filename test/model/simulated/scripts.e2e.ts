@@ -112,6 +112,12 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster storing disks=2 keep-removed quick-repin; tree-write path=/p at=1 item=ab offset=262140 full=1 under-gc=10; tree-rm path=/p at=1 full=1 under-gc=long; add-slowly item=a at=1 copies=1',
   'changes trees over WebDAV, and nothing with a failed condition or half a body':
     'cluster peers=2 client keep-removed; tree-write path=/d/r item=a dav=if-none-match; tree-write path=/d/r at=2 dav=if-match blackout; tree-write path=/d/r dav=stale; tree-write path=/d/r item=ab dav=cut; tree-mv keep dav; tree-write path=/q dav; tree-mv path=/q dav=no-overwrite; tree-mv path=/q at=2 dav=overwrite; tree-restore path=/d/r; tree-write tree-of=x at=2 dav; tree-write tree-of=x item=a dav=cut-chunked; tree-rm tree-of=x dav; gc; tree-restore tree-of=x',
+  'keeps the writes on a client that the recovered server has missed':
+    'cluster peers=2 client; tree-write; recover-behind peer=1',
+  'drains and removes a holder of a tree that a writer keeps changing':
+    'cluster peers=3; tree-write; drain peer=2 writer; undrain peer=2; peers-rm peer=1 writer',
+  'takes writes while the link of the preferred leader loses large packets':
+    'cluster peers=3; bad-link peer=leader priority=4',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'withholds what a tree shares with a removed pin, until somebody publishes it again':
