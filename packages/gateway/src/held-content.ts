@@ -8,7 +8,7 @@ import { Deadline, orUndefined } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { ReadingConnector } from '@quorate/ipfs/dag'
-import { DAG_PB, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
+import { DAG_PB, givingUp, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
 import type { Pins } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import type { BlockLocator } from './block-locator.ts'
@@ -18,6 +18,9 @@ import type { BlockLocator } from './block-locator.ts'
  * content is in the CID itself and can be served even while all servers are down.
  */
 const PINSET_TIMEOUT_MS = 2000
+/** How often a read that waits for a block of a pin checks that the pin still exists. */
+const PIN_CHECK_MS = 2500
+const UNPINNED = new Error('the pin has ended')
 
 export interface HeldContentComponents {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
@@ -51,14 +54,15 @@ export async function heldBlocks(
   if (!isInline && (await connector.embedded?.hasStored?.(root, { signal })))
     return fromMembers(parts, locator, root, signal)
   const asksServer = parts.asksServer?.() === true
-  if (!asksServer && (await pinOf(parts, root))) return connector
+  const ofPin = (): Connector => fromMembers(parts, locator, root, signal, undefined, true)
+  if (!asksServer && (await pinOf(parts, root))) return ofPin()
   if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, locator, root, signal)
-  if (asksServer && (await pinOf(parts, root))) return connector
+  if (asksServer && (await pinOf(parts, root))) return ofPin()
   const first = isInline ? undefined : await locate(locator, root, signal)
   if (first instanceof Uint8Array) return fromMembers(parts, locator, root, signal, first)
   // Refresh the pinset and check again. Another peer may have acknowledged the pin before this peer has applied it.
   await parts.pins.refresh('default', { signal })
-  if (await pinOf(parts, root)) return connector
+  if (await pinOf(parts, root)) return ofPin()
   throw first ?? notHeld(root)
 }
 
@@ -89,7 +93,7 @@ const LOCATE_ATTEMPTS = 4
 /**
  * Returns a connector that reads each block from the local IPFS node or from another member. It checks the pinset only
  * when the local node lacks a block. If the root then turns out to be pinned, the node may fetch the remaining blocks
- * from anywhere.
+ * from anywhere, for as long as the pin exists. A tree that changes ends the pin, and its blocks may then be collected.
  *
  * @param first - the root block, if it has already been read
  */
@@ -98,10 +102,15 @@ function fromMembers(
   locator: BlockLocator,
   root: CID,
   signal: AbortSignal,
-  first?: Uint8Array
+  first?: Uint8Array,
+  isPinned = false
 ): Connector {
   const { connector } = parts
-  let isRootPinned = false
+  let isRootPinned = isPinned
+  const whilePinned = givingUp(connector, signal, PIN_CHECK_MS, async () => {
+    await parts.pins.refresh('default', { signal })
+    return (await pinOf(parts, root)) === undefined ? UNPINNED : undefined
+  })
   /**
    * Set once `locator` has supplied a block. Further blocks are then requested from `locator` first, which also finds
    * blocks on the local node.
@@ -120,7 +129,12 @@ function fromMembers(
       }
       isRootPinned = (await pinOf(parts, root)) !== undefined
     }
-    if (isRootPinned) return await connector.getBlock(text, { signal })
+    try {
+      if (isRootPinned) return await whilePinned.getBlock(text)
+    } catch (error) {
+      if (error !== UNPINNED) throw error
+      isRootPinned = false
+    }
     let bytes = sent ?? (await locate(locator, cid, signal))
     // If members have already sent blocks for this download, retry after a timeout. A short stall of one member should
     // not break a download that is under way.

@@ -27,6 +27,12 @@ export interface RawCall {
   readonly guard?: ReadGuard
 }
 
+/** The version of a tree that a command reads. */
+export interface TreeRead {
+  /** Whether the tree has another root by now. */
+  readonly isReplaced: (signal: AbortSignal) => Promise<boolean>
+}
+
 export type CidWriter = (cid: CID | string) => string
 
 /** A parsed request, as the `run` function of a command receives it. */
@@ -40,7 +46,7 @@ export interface ProxyCall<Given = unknown> extends RawCall {
    */
   readonly cidText: CidWriter
   /** Set once the command has looked up a path in the tree. Only members can then have the blocks that it reads. */
-  readsTree?: true
+  readsTree?: TreeRead | undefined
 }
 
 /**

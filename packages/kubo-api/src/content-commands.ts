@@ -14,6 +14,7 @@ import type { CID } from 'multiformats/cid'
 import { type BytesAnswer, type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { flag, integer, noEffect } from './options.ts'
 import { blocksOf, entryOf, ipfsPath, resolveWithRest, withoutScheme } from './reading.ts'
+import { noteStated } from './stated-entries.ts'
 import { isContentPath, isValidContentPath, locate, NOT_EXIST } from './tree-paths.ts'
 import { walkMembers } from './walk-members.ts'
 
@@ -94,6 +95,7 @@ export function contentCommands(parts: CommandParts): Commands {
       options: FILES_STAT_OPTIONS,
       async run(call) {
         const cid = await locate(parts, call, call.args[0]!, isContentPath)
+        if (call.readsTree && !isContentPath(call.args[0]!)) noteStated(cid, call.readsTree)
         const stat = new UnixFsBlock(cid, await blocksOf(connector, call).read(cid))
         const locality = { WithLocality: true, Local: true as true | undefined, SizeLocal: 0 }
         if (call.options['with-local'])

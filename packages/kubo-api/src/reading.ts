@@ -14,11 +14,12 @@ import {
   parseCid,
   readableBlocks
 } from '@quorate/ipfs/dag'
-import { isLostBlock, lostBlockError, orBadRequest } from '@quorate/rules'
+import { isLostBlock, lostBlockError, orBadRequest, replacedBlockError } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { quoted } from './options.ts'
 import { timeoutOf } from './read-call.ts'
+import { statedTree } from './stated-entries.ts'
 
 /** Rewrites a URI such as `ipfs://CID/a` or `ipns:name` as a path. Any other argument is returned unchanged. */
 export const withoutScheme = (argument: string): string =>
@@ -77,16 +78,18 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): BlockSource
     if (!(await embedded?.findNear([cid], { signal }))?.length) throw absentBlock(cid)
     return await connector.getBlock(cid, { signal })
   }
+  const missingInTree = async (cid: string): Promise<Error> =>
+    (await call.readsTree?.isReplaced(signal)) ? replacedBlockError(cid, false) : lostBlockError(cid)
   const whyHopeless: Parameters<typeof givingUp>[3] = async (cid, waitedMs, own) => {
-    if (call.readsTree === true)
-      return (await isLostBlock(connector, cid, waitedMs, own)) ? lostBlockError(cid) : undefined
+    if (call.readsTree !== undefined)
+      return (await isLostBlock(connector, cid, waitedMs, own)) ? await missingInTree(cid) : undefined
     return (await embedded?.isOutOfReach?.(cid, own)) === true ? absentBlock(cid) : undefined
   }
   const waiting = timeoutOf(call.query) === 0 ? givingUp(connector, signal, REACH_CHECK_MS, whyHopeless) : connector
   // An owner's connector only reads what the members have, and fails at once.
   const getOfTree = (cid: string): Promise<Uint8Array> =>
-    waiting.getBlock(cid, { signal }).catch((error: unknown) => {
-      throw errorCode(error) === 'not-found' ? lostBlockError(cid) : error
+    waiting.getBlock(cid, { signal }).catch(async (error: unknown) => {
+      throw errorCode(error) === 'not-found' ? await missingInTree(cid) : error
     })
   const getBlock = call.isOffline ? getOffline : call.readsTree ? getOfTree : undefined
   return readableBlocks(getBlock ? { embedded, getBlock } : waiting, signal, undefined, allowance, call.guard)
@@ -100,11 +103,13 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): BlockSource
 export async function resolveWithRest(
   connector: IpfsConnector,
   call: ProxyCall,
-  path: string
+  path: string,
+  isDownload = false
 ): Promise<{ readonly cid: CID; readonly rest: readonly string[] }> {
   const { signal } = call
   const [, namespace, root, ...names] = ipfsPath(path).split('/')
   const start = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root!
+  if (isDownload) call.readsTree ??= statedTree(parseCid(start))
   const along = { namespace: 'ipfs', root: start, segments: names } as const
   const guard = call.guard?.along(along)
   const blocks =
@@ -121,5 +126,6 @@ export const resolve = async (connector: IpfsConnector, call: ProxyCall, path: s
   (await resolveWithRest(connector, call, path)).cid
 
 export async function entryOf(connector: IpfsConnector, call: ProxyCall, path: string): Promise<OpenEntry> {
-  return await openEntry(await resolve(connector, call, path), blocksOf(connector, call))
+  const { cid } = await resolveWithRest(connector, call, path, true)
+  return await openEntry(cid, blocksOf(connector, call))
 }

@@ -9,7 +9,7 @@ import { BadRequestError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { parseCid, resolvePath, UnixFsBlock } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
-import type { CommandParts, ProxyCall } from './commands.ts'
+import type { CommandParts, ProxyCall, TreeRead } from './commands.ts'
 import { quoted } from './options.ts'
 import { blocksOf, ipfsPath, resolve, withoutScheme } from './reading.ts'
 
@@ -36,6 +36,15 @@ export const isContentPath = (path: string): boolean => path.startsWith('/ipfs/'
 export const isValidContentPath = (path: string): boolean =>
   isContentPath(path) && orUndefined(() => ipfsPath(path)) !== undefined
 
+/** The result may outlive its request, so it is built where it cannot refer to one. */
+const treeRead = (files: CommandParts['peer']['files'], root: string): TreeRead => ({
+  isReplaced: (signal) =>
+    files.version({ signal }).then(
+      (version) => version.root !== root,
+      () => false
+    )
+})
+
 /**
  * Returns the CID at a path of the caller's tree, or undefined if there is no such entry. A block that cannot be read
  * is an error, because a program might overwrite a file that seems not to exist.
@@ -49,7 +58,9 @@ export async function findInTree(
   const names = treePath(path)
     .split('/')
     .filter((name) => name !== '')
-  call.readsTree = true
+  const { files } = peer
+  const { root } = await files.version({ signal })
+  call.readsTree = treeRead(files, root)
   const blocks = blocksOf(connector, call)
   let isUnreadable = false
   const read = (cid: CID): Promise<Uint8Array> =>
@@ -57,7 +68,7 @@ export async function findInTree(
       isUnreadable = true
       throw error
     })
-  let cid = parseCid((await peer.files.version({ signal })).root)
+  let cid = parseCid(root)
   for (const [at, name] of names.entries()) {
     if (new UnixFsBlock(cid, await read(cid)).type !== 'directory')
       throw new BadRequestError(`cannot access ${names.slice(0, at + 1).join('/')}: Not a directory`)

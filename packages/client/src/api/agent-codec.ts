@@ -24,7 +24,9 @@ const groupMember = {
   /** Set only for a storing member. It says whether the member's copies count towards a pin's minimum. */
   storing: s.optional(s.oneOf<StoringCopies>(['counted', 'uncounted'])),
   /** Set only for a member that gets no private content, and says why. */
-  noPrivate: s.optional(s.oneOf<NoPrivate>(['kubo', 'storing', 'old-release']))
+  noPrivate: s.optional(s.oneOf<NoPrivate>(['kubo', 'storing', 'old-release'])),
+  /** Set only for a member whose pins are being moved, or have been moved, to other peers. */
+  draining: s.optional(s.boolean)
 }
 /** One node that gossip knows, as seen by the responding node. */
 export interface GroupMember extends s.Shape<typeof groupMember> {}

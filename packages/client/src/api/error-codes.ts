@@ -344,7 +344,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'A path in the tree (the replicated folder behind `/files`) does not have the CID that the request expects, for example in `if-cid`. Nothing was changed.',
+      'A path in the tree (the replicated folder behind `/files`) does not have the CID that the request expects, for example in `if-cid`, or it has changed during a download. Nothing was changed.',
     message: 'the path has changed'
   },
   'file-locked': {

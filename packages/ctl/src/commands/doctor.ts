@@ -15,6 +15,7 @@ import {
   lostTrees,
   nameContents,
   soundPins,
+  unfinishedDrains,
   waitingReplacements
 } from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
@@ -311,7 +312,7 @@ function pins(facts: Facts): Finding[] {
       `see which peers have the content: quorate-ctl status ${first.cid}. If no peer has it, add the content again, or remove the pin`
     )
   })
-  return [...alerts, ...stuck, ...lackingCopies(facts)]
+  return [...alerts, ...stuck, ...lackingCopies(facts), ...unfinishedDrains(facts)]
 }
 
 /** Reports local copies of pins that a mirrored datacenter has lost. Returns no finding if there are none. */

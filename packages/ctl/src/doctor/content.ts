@@ -62,6 +62,18 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
   })
 }
 
+/** Reports the drained members that still have copies. Only a running drain knows whether others have checked them. */
+export function unfinishedDrains(facts: Facts): Finding[] {
+  return (facts.drains ?? []).flatMap(({ id, reason }) => {
+    const name = nameOf(facts, id)
+    const advice = `to follow and finish the drain: quorate-ctl peers drain ${name}. To end it, add --cancel`
+    if (reason !== undefined) return warning('pins', `the drain of ${name} is waiting. ${reason}`, advice)
+    const { pinned = 0, unpin_queued = 0, unpinning = 0 } = facts.count?.peerMap[id]?.copies ?? {}
+    const held = pinned + unpin_queued + unpinning
+    return held === 0 ? [] : { ...note('pins', `${name} is being drained, and still has ${copies(held)}`), advice }
+  })
+}
+
 /** Reports the pins on the peers that nothing explains, and retained content that lacks copies. */
 export function auditedContent({ unexplained = [], lackingRetained = [], failures, agent }: Facts): Finding[] {
   const count = (rows: readonly unknown[], all = rows): string =>

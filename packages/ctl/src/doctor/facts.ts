@@ -30,6 +30,7 @@ import {
   type WorkerStatus
 } from '@quorate/client'
 import type { Context } from '../context.ts'
+import { whyCopyStays } from '../drain-wait.ts'
 import { errorMessage } from '../io.ts'
 import { type DiskUse, findDiskUse, lowOnSpace } from './disk-use.ts'
 import { findUnreplaced } from './unreplaced-holders.ts'
@@ -95,6 +96,8 @@ export interface Facts {
   readonly published?: PublishedPins | undefined
   /** The members that keep private content although they should not have it. */
   readonly unreplaced?: readonly GroupMember[]
+  /** The members that are being drained, each with the reason why it still keeps a copy that has moved. */
+  readonly drains?: readonly { readonly id: string; readonly reason: string | undefined }[]
   readonly unexplained?: readonly UnexplainedRow[]
   readonly lackingRetained?: readonly RemovedPin[]
   /** Whether the cluster has owners. Also false if the caller is not allowed to list them. */
@@ -187,6 +190,13 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     lostTrees: ask('trees', (options) => collect(client.files.lost(options), MAX_LOST_TREES)),
     published: ask('published', async (options) => [await client.files.published(options)]).then(([found]) => found),
     unreplaced: ask(undefined, (options) => findUnreplaced(client, members, options)),
+    drains: ask('copies', (options) =>
+      Promise.all(
+        members.flatMap(({ id, draining, status }) =>
+          draining && status === 'alive' ? whyCopyStays(client, id, options).then((reason) => ({ id, reason })) : []
+        )
+      )
+    ),
     unexplained: ask('audit', (options) => collect(client.unexplainedPins(options), MAX_AUDITED)),
     lackingRetained: ask('audit', (options) => collect(client.lackingRetained(options), MAX_AUDITED)),
     names: ask('names', (options) => client.names.list(options)),

@@ -5,7 +5,15 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { ApiError, BadRequestError, type ContentPath, formatContentPath, parseContentPath } from '@quorate/client/api'
+import { BoundedMap } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type ContentPath,
+  formatContentPath,
+  PinNotFoundError,
+  parseContentPath
+} from '@quorate/client/api'
 import { BlockLocator } from '@quorate/gateway'
 import { codeOf, type DeniedPathsComponents, readBudget, readingAlong, refusePath } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -21,11 +29,12 @@ import {
   withoutFetching
 } from '@quorate/ipfs/dag'
 import type { CatCall, ClusterPeer } from '@quorate/ports'
-import { isLostBlock, lostBlockError } from '@quorate/rules'
+import { ASK_AFTER_MS, isLostBlock, lostBlockError, replacedBlockError } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 
 /** How often a read that waits for a block checks whether that block belongs to a lost tree. */
 const CHECK_MS = 2500
+const MAX_TREE_ROOTS = 20_000
 
 export interface ContentReaderComponents extends DeniedPathsComponents {
   readonly peer: Pick<ClusterPeer, 'blocks' | 'pins'>
@@ -70,6 +79,11 @@ export interface OpenContent extends Admitted {
 
 export class ContentReader {
   readonly #parts: ContentReaderComponents
+  /**
+   * The versions of trees whose `/ipfs/` paths this peer has given to callers. `cat`, `get` and the web page read
+   * through such a path, and once the version has been replaced, the pinset cannot tell that only members ever had it.
+   */
+  readonly #treeRoots = new BoundedMap<string, true>(MAX_TREE_ROOTS)
   /** Reads a block from the other members, without storing it. */
   readonly elsewhere: NonNullable<CatCall['elsewhere']>
 
@@ -77,6 +91,16 @@ export class ContentReader {
     this.#parts = parts
     const locator = new BlockLocator(parts.peer.blocks, stopping)
     this.elsewhere = (cid, signal) => locator.get(parseCid(cid), signal)
+  }
+
+  /** Notes that the root of an `/ipfs/` path is a version of a tree, or of one of its folders. */
+  noteTree(path: string): void {
+    this.#treeRoots.set(parseContentPath(path).root, true)
+  }
+
+  /** Whether a path is known to lead into a version of a tree, which only `open` gives up when it is collected. */
+  isOfTree(path: string): boolean {
+    return this.#treeRoots.has(parseContentPath(path).root)
   }
 
   /** Opens the request's share of the read budget, and waits for its turn if the budget is short. */
@@ -99,19 +123,34 @@ export class ContentReader {
     // because a CAR file also contains the blocks that lead to the path.
     const guard = request.reads === 'car' ? plain : plain.along(path)
     const node = guard === plain ? connector : readingAlong(connector, path)
+    const { pins } = this.#parts.peer
+    const isByCid = request.isStored !== true
+    let isOfTree = !isByCid || this.#treeRoots.has(path.root)
+    if (isOfTree) this.#treeRoots.set(path.root, true)
+    // Without a server, a client cannot read the pinset, and the holders are probably down too.
+    const isUnpinned = (): Promise<boolean> =>
+      pins.claims(path.root, { signal }).then(
+        ({ claims }) => claims.length === 0,
+        (error: unknown) => error instanceof PinNotFoundError
+      )
     const elsewhere: typeof this.elsewhere = async (cid, until) => {
-      if (request.isStored !== true) return await this.elsewhere(cid, until)
       const bytes = await this.elsewhere(cid, until).catch((error: unknown) => {
-        if (codeOf(error) !== 'ipfs-timeout') throw error
+        throw isByCid || codeOf(error) !== 'ipfs-timeout' ? error : lostBlockError(cid)
       })
-      if (bytes !== undefined) return bytes
+      if (bytes !== undefined || !isOfTree) return bytes
+      if (await isUnpinned()) throw replacedBlockError(cid, isByCid)
+      if (isByCid) return undefined
       throw lostBlockError(cid)
     }
-    // `cat` and `get` read a tree through the `/ipfs/` path of its root.
-    let isOfTree = request.isStored
     const whyHopeless: Parameters<typeof givingUp>[3] = async (cid, waitedMs, call) => {
-      isOfTree ??= (await this.#parts.peer.pins.claims(path.root, call)).claims.some(({ holder }) => holder === 'tree')
-      return isOfTree && (await isLostBlock(node, cid, waitedMs, call)) ? lostBlockError(cid) : undefined
+      const isGone = await isUnpinned()
+      if (!isGone) isOfTree ||= (await pins.claims(path.root, call)).claims.some(({ holder }) => holder === 'tree')
+      if (isOfTree && !(await isLostBlock(node, cid, waitedMs, call))) return undefined
+      if (isOfTree) return isGone ? replacedBlockError(cid, isByCid) : lostBlockError(cid)
+      // The path may come from another peer, or name any other content that has been collected.
+      const isOutOfReach = isGone && waitedMs >= ASK_AFTER_MS && (await node.embedded?.isOutOfReach?.(cid, call))
+      const message = `no peer has the block ${cid}, and ${path.root} is not pinned. If it was a folder of a tree, the folder has changed. Download it again`
+      return isOutOfReach ? new ApiError('content-not-found', message) : undefined
     }
     const blocksUntil = (until: AbortSignal): BlockSource => {
       const source = request.isOwner

@@ -19,10 +19,10 @@ export function withStoringMembers(
   const storing = members.filter((member) => member.storing !== undefined)
   const added = storing.some(({ id }) => id === self) ? members : storing
   const ids = new Set(added.map(({ id }) => id))
-  const reasons = new Map(members.map(({ id, noPrivate }) => [id, noPrivate]))
+  const byId = new Map(members.map((member) => [member.id, member]))
   return [...gossiped.filter(({ id }) => !ids.has(id)), ...added.map(asGroupMember)].map((member) => {
-    const noPrivate = reasons.get(member.id)
-    return noPrivate === undefined ? member : { ...member, noPrivate }
+    const { noPrivate, draining } = byId.get(member.id) ?? {}
+    return { ...member, ...(noPrivate && { noPrivate }), ...(draining && { draining }) }
   })
 }
 

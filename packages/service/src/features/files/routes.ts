@@ -193,9 +193,11 @@ export function fileRoutes(
     return await parts.peer.trees.setPublic(owner, isPublic, { signal })
   })
   server.object(routes.filesPublished, ({ signal }) => parts.peer.trees.published({ signal }))
-  server.object(routes.filesSynced, (call) =>
-    filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
-  )
+  server.object(routes.filesSynced, async (call) => {
+    const synced = await filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
+    reader.noteTree(synced.path)
+    return synced
+  })
   server.stream(routes.filesRemoved, async function* (call) {
     const { path, search } = call.query
     for await (const row of filesOf(call).removed(path, { search, signal: call.signal })) yield withGivesWay(row)

@@ -46,7 +46,12 @@ export function ipfsRoutes(
       const isWholeDag = (query.dagScope ?? 'all') === 'all' && query.entityBytes === undefined
       if (query.from !== undefined && !(query.dups === true && isWholeDag))
         throw new BadRequestError('from needs format=car and dups=y, without dag-scope and entity-bytes')
-      if (route === routes.contentIpns || format !== 'file' || request.headers.range !== undefined) {
+      if (
+        route === routes.contentIpns ||
+        format !== 'file' ||
+        request.headers.range !== undefined ||
+        reader.isOfTree(path)
+      ) {
         const content = await reader.open({ path, isOwner, reads: readsOf(format), response, signal })
         return await sendContent(reply, content, query)
       }
