@@ -46,6 +46,7 @@ it('reports, adopts and releases the pins of a lost cluster, and deletes none by
   await simulate(1, async () => {
     const [peer] = (await bootstrapCluster(1)) as [Daemon]
     const [wanted, unwanted] = [await add(peer), await add(peer)]
+    await peer.client.pin(wanted, { private: true })
     await new Promise((resolve) => setTimeout(resolve, 5000))
     await peer.stop()
     assert.equal((await run(peer.programs.service, ['--config', peer.folder, 'state', 'cleanup', '--force'])).code, 0)
@@ -64,6 +65,7 @@ it('reports, adopts and releases the pins of a lost cluster, and deletes none by
     assert.match((await ctl('--release', fresh)).stderr, /is not an unexplained pin/)
     assert.deepEqual(await peer.client.releaseUnexplained(peer.id, [fresh]), [])
     assert.equal((await ctl('--adopt', wanted)).code, 0)
+    assert.equal((await peer.client.allocation(wanted)).pin.private, true)
     assert.match((await ctl('--release', '--all')).stdout, new RegExp(`^${unwanted} \\| peer1 \\| recursive \\| 50`))
     await untilCollected(peer, unwanted)
     assert.deepEqual(await listed(), [])
@@ -149,6 +151,7 @@ it('keeps the roles and the lost writes of a client and a storing member through
     const adopted = await behind.ctl('pin', 'unexplained', '--adopt', '--all')
     assert.equal(adopted.code, 0, adopted.stderr)
     for (const cid of [ofClient, ofStore, root, later]) await untilStatus([behind], cid, 'pinned')
+    assert.ok(!(await behind.client.allocation(ofClient)).pin.private)
     assert.equal((await behind.ctl('cat', `${root}/a`)).stdout, 'new')
   })
 })

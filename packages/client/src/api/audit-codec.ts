@@ -11,7 +11,9 @@ const unexplainedPin = {
   cid: s.cid,
   mode: s.oneOf<PinMode>(['recursive', 'direct'], 'recursive'),
   /** 0 if the peer has not measured it. Pins may share blocks. */
-  bytes: s.integer
+  bytes: s.integer,
+  /** Set if the peer gives the content to no stranger. */
+  private: s.optional(s.boolean)
 }
 const unexplainedRow = {
   peer: s.peerId,

@@ -12,11 +12,16 @@ import { printable } from '../layout.ts'
 const layoutRow = ({ peer, peername, pin }: UnexplainedRow): string =>
   `${pin!.cid} | ${printable(peername || peer)} | ${pin!.mode} | ${pin!.bytes > 0 ? formatBytes(pin!.bytes) : 'size unknown'}`
 
-/** Pins each CID on the peers that have it. */
+/** Pins each CID on the peers that have it. The cluster may have forgotten that it was private, but they have not. */
 async function adopt({ client, signal }: Context, rows: readonly UnexplainedRow[]): Promise<void> {
   for (const [cid, same] of Map.groupBy(rows, ({ pin }) => pin!.cid)) {
     const mode = same.some(({ pin }) => pin!.mode === 'recursive') ? 'recursive' : 'direct'
-    await client.pin(cid, { name: 'adopted', mode, userAllocations: same.map(({ peer }) => peer) }, { signal })
+    const privacy = same.some(({ pin }) => pin!.private) && { private: true }
+    await client.pin(
+      cid,
+      { name: 'adopted', mode, ...privacy, userAllocations: same.map(({ peer }) => peer) },
+      { signal }
+    )
   }
 }
 

@@ -29,7 +29,15 @@ export function auditOperations(parts: AuditComponents, id: PeerIdString, refuse
   async function* listHere(call: AbortOptions) {
     for await (const roots of tracker.unexplained(call)) {
       const sizes = roots.length === 0 ? [] : await connector.sizes?.get(roots, call)
-      yield roots.map((root, at) => ({ ...root, bytes: sizes?.[at] ?? 0 }))
+      const arePublic = await connector.embedded?.privacy?.arePublic(
+        roots.map(({ cid }) => cid),
+        call
+      )
+      yield roots.map((root, at) => ({
+        ...root,
+        bytes: sizes?.[at] ?? 0,
+        ...(arePublic?.[at] === false && { private: true })
+      }))
     }
   }
   const releaseHere = async (cids: readonly CidString[], call: AbortOptions): Promise<CidString[]> => {

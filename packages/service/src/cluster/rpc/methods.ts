@@ -269,7 +269,7 @@ export const rpcMethods = {
       'Tracker.unexplained',
       'member',
       nothing,
-      z.array(z.object({ cid, mode: pinMode, bytes: count }))
+      z.array(z.object({ cid, mode: pinMode, bytes: count, private: z.boolean().exactOptional() }))
     ),
     release: unary('Tracker.release', 'member', { cids: z.array(cid).max(MAX_ROOTS) }, z.array(cid)),
     /** Reads the copy of the called peer, and repairs it if it is damaged (`pins/tracker/copy-checks.ts`). */
