@@ -107,7 +107,8 @@ export function onAppendEntriesResponse(s: CoreState, peer: Progress, message: A
   }
   if (!message.success) {
     const agreeIndex = s.log.lastIndexWithin(message.hintIndex, message.hintTerm)
-    noteNoProgress(s, peer, peer.refused(message.index, agreeIndex))
+    peer.refused(message.index, agreeIndex)
+    noteNoProgress(s, peer, true)
     if (peer.lostLogRefusals === LOST_LOG_REFUSALS) reportLostLog(s, peer)
     return
   }

@@ -22,15 +22,16 @@ const FORGET_MS = 3_600_000
 /**
  * Notes an answer of a peer that did not raise its `matchIndex`. A loss counts only with such an answer, because a peer that is down proves nothing
  * about this leader's link.
- *
- * @param isRefusal - whether the peer lacks entries that the leader took it to have
  */
 export function noteNoProgress(s: CoreState, peer: Progress, isRefusal: boolean): void {
-  if (!peer.mayHaveLost && !isRefusal) return
-  if (peer.losses === 0) peer.firstLossMs = s.nowMs
-  // The search for the end of a peer's log may take many refusals, which count as one.
-  peer.losses = peer.mayHaveLost ? peer.losses + 1 : Math.max(1, peer.losses)
-  peer.mayHaveLost = false
+  if (peer.mayHaveLost || peer.state !== 'replicate') peer.resentAtMs = s.nowMs
+  if (peer.mayHaveLost) {
+    if (peer.losses++ === 0) peer.firstLossMs = s.nowMs
+    peer.mayHaveLost = false
+  } else if (!isRefusal && s.nowMs - peer.resentAtMs > silenceMs(s)) {
+    // The peer accepts heartbeats that follow the repeated entries. So it has received them, and only its disk is behind.
+    peer.losses = 0
+  }
 }
 
 /** Whether there is no majority without the peers that lack uncommitted entries and have lost them. */
@@ -55,12 +56,13 @@ export function keepsLosingEntries(s: CoreState, leading: Leading): boolean {
 
 /** For a leader that has lost its quorum: whether the peers answered until it sent them the entries that they lacked. */
 export function fellSilentAtEntries(s: CoreState, leading: Leading): boolean {
-  return isBlockedBy(s, leading, (peer) => peer.losses > 0)
+  return isBlockedBy(s, leading, (peer) => peer.losses > 0 || peer.hasJustRefused)
 }
 
 /**
  * Begins the pause. During it, this node reports itself as unfit, so that no leader of any release hands over to it for its priority. It campaigns
- * again after `longestTimeoutMs` at the latest, because it may be the only node that can win.
+ * again after `longestTimeoutMs` at the latest, because it may be the only node that can win. If the others are no majority, as with two voters,
+ * they cannot win against its longer log, so it does not delay its campaign.
  */
 export function stayBack(s: CoreState): void {
   const { setback, nowMs } = s
@@ -69,7 +71,8 @@ export function stayBack(s: CoreState): void {
   const pauseMs = Math.min((2 * silenceMs(s) + 3 * timeoutMs(s)) * 2 ** setback.count, LONGEST_PAUSE_MS)
   if (pauseMs < LONGEST_PAUSE_MS) setback.count++
   setback.untilMs = nowMs + pauseMs
-  setback.noCampaignUntilMs = nowMs + Math.min(pauseMs, s.options.longestTimeoutMs ?? 0)
+  const mayOthersWin = quorumReached(s.log.config.config, (id) => Number(id !== s.id)) === 1
+  if (mayOthersWin) setback.noCampaignUntilMs = nowMs + Math.min(pauseMs, s.options.longestTimeoutMs ?? 0)
   s.alarm(
     'entries-lost',
     `the other voters answer, but the entries of this leader do not reach them, as on a link that loses large packets; this node steps down, and stays back for ${Math.ceil(pauseMs / 1000)} s`

@@ -131,9 +131,13 @@ export class Progress {
   lostLogRefusals = 0
   /** Entries that were sent may be lost, and the peer has not answered since (`lost-entries.ts`). */
   mayHaveLost = false
-  /** How often entries did not reach the peer since `matchIndex` last rose, and when that first happened. */
+  /** How often entries did not reach the peer since it last received some, and when that first happened. */
   losses = 0
   firstLossMs = 0
+  /** When an answer last made the leader send entries again. Milliseconds. */
+  resentAtMs = 0
+  /** The peer has accepted nothing, not even a heartbeat, since it refused a message. That is no loss unless it falls silent. */
+  hasJustRefused = false
   /** Until this time the leader tells the removed peer that its removal is committed. Undefined for members. Milliseconds. */
   removalNoticeUntilMs: number | undefined
 
@@ -178,6 +182,11 @@ export class Progress {
     this.snapshot = undefined
     this.snapshotAtMs = nowMs
     this.inflight.clear()
+    // No entries are sent in this state, so none can be lost.
+    this.probeSent = false
+    this.mayHaveLost = false
+    this.hasJustRefused = false
+    this.losses = 0
   }
 
   /** The stream to the peer broke or was opened. Messages in flight may be lost, so the leader probes again from the last known position. */
@@ -204,6 +213,7 @@ export class Progress {
    */
   agreed(index: Index): boolean {
     this.lostLogRefusals = 0
+    this.hasJustRefused = false
     const news = index > this.matchIndex
     if (news) {
       this.matchIndex = index
@@ -229,6 +239,7 @@ export class Progress {
     }
     if (this.state === 'probe' && refusedIndex !== this.nextIndex - 1) return false
     if (this.state === 'replicate') this.mayHaveLost = true
+    this.hasJustRefused = true
     this.becomeProbe(Math.min(refusedIndex, agreeIndex + 1))
     return true
   }

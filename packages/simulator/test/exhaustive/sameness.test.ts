@@ -85,10 +85,12 @@ const PROGRESS: Fields = {
     'doubtedUntilMs',
     'failedSnapshots',
     'firstLossMs',
+    'hasJustRefused',
     'losses',
     'lostLogRefusals',
     'mayHaveLost',
     'readPosition',
+    'resentAtMs',
     'snapshot',
     'snapshotAtMs',
     'snapshotNotBeforeMs'

@@ -5,9 +5,11 @@
  *
  * The test sends a small and then a large ping over a connection of its own, so that it stalls no other traffic. The
  * link is narrow if only the small ping is echoed, on two connections in a row. A slow link or a busy peer delays both.
+ *
+ * libp2p opens new streams on the newest connection, so other streams of both peers may use that of a test.
  */
 
-import type { Connection, PeerId } from '@libp2p/interface'
+import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { byteStream } from '@libp2p/utils'
 import { Deadline, pause, untilAborted, Wakeup } from '@quorate/base'
@@ -30,6 +32,8 @@ const TEST_TIMEOUT_MS = 30_000
 /** The shortest pause between two rounds of tests, and the pause while a link is narrow. */
 const REST_MS = 1000
 const RETEST_MS = 30_000
+/** How often a connection that outlives its test is checked for streams. */
+const UNUSED_CHECK_MS = 1000
 
 export class NarrowLinks {
   /** The servers to which the link was narrow at its last test. */
@@ -89,6 +93,8 @@ export class NarrowLinks {
     using deadline = new Deadline(TEST_TIMEOUT_MS, this.#stopping.signal)
     const { signal } = deadline
     const opened: Connection[] = []
+    const streams: Stream[] = []
+    let hasEchoed = false
     // A late echo of an earlier attempt counts too.
     const echoed = Promise.withResolvers<'echoed'>()
     let misses = 0
@@ -97,29 +103,52 @@ export class NarrowLinks {
         const beganMs = performance.now()
         const connection = await this.#libp2p.dial(peer, { force: true, signal })
         opened.push(connection)
-        const echo = await openEcho(connection, signal).catch(() => undefined)
+        const echo = await openEcho(connection, streams, signal).catch(() => undefined)
         if (echo === undefined) continue
         const waited = pause(ECHO_WAIT_MS + 2 * (performance.now() - beganMs), signal, { ref: false })
         const large = echo(LARGE_BYTES).then(
-          () => echoed.resolve('echoed'),
+          () => {
+            echoed.resolve('echoed')
+            return 'echoed'
+          },
           () => 'closed'
         )
         const outcome = await Promise.race([echoed.promise, large, waited.then(() => 'missed')])
-        if (outcome === 'echoed') return false
+        hasEchoed = outcome === 'echoed'
+        if (hasEchoed) return false
         if (outcome === 'missed' && !signal.aborted && ++misses === MISSES) return true
       }
       return this.servers.has(peer.toString())
     } catch {
       return false
     } finally {
-      for (const connection of opened) connection.abort(new Error('the test of the link is over'))
+      const reason = new Error('the test of the link is over')
+      for (const stream of streams) stream.abort(reason)
+      for (const connection of opened) {
+        if (hasEchoed) void this.#closeWhenUnused(connection, reason)
+        else connection.abort(reason)
+      }
     }
+  }
+
+  /** The first check waits too, because both peers open streams as soon as they have a new connection. */
+  async #closeWhenUnused(connection: Connection, reason: Error): Promise<void> {
+    const { signal } = this.#stopping
+    do await pause(UNUSED_CHECK_MS, signal, { ref: false })
+    while (!signal.aborted && connection.status === 'open' && connection.streams.length > 0)
+    if (connection.streams.length === 0) connection.abort(reason)
   }
 }
 
-/** Opens a stream on which a small echo works, and returns a function for further echoes. */
-async function openEcho(connection: Connection, signal: AbortSignal): Promise<(bytes: number) => Promise<void>> {
-  const stream = byteStream(await connection.newStream(PING_PROTOCOL, { signal }))
+/** Opens a stream on which a small echo works, adds it to `streams`, and returns a function for further echoes. */
+async function openEcho(
+  connection: Connection,
+  streams: Stream[],
+  signal: AbortSignal
+): Promise<(bytes: number) => Promise<void>> {
+  const opened = await connection.newStream(PING_PROTOCOL, { signal })
+  streams.push(opened)
+  const stream = byteStream(opened)
   const echo = async (bytes: number): Promise<void> => {
     await stream.write(new Uint8Array(bytes), { signal })
     await stream.read({ bytes, signal })

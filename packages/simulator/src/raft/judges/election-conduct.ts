@@ -51,6 +51,8 @@ class Conduct {
   readonly lossy = new Set<NodeId>()
   /** Until this time, a former leader whose entries were lost need not campaign. */
   staysBackUntilMs = Number.NEGATIVE_INFINITY
+  /** The first pre-vote that the node granted in a term. With adaptive timeouts, it postpones the node's campaign. */
+  gaveWay: { readonly term: Term; readonly atMs: number } | undefined
   /** The nodes that a transfer request to this node named as the target. */
   readonly transferTargets = new Set<NodeId>()
   /** Since when the node has had its current health. */
@@ -251,6 +253,7 @@ export class ElectionConduct {
         if (message.granted && this.#hearsLeader(view, to, nowMs)) {
           throw this.#broken(view, `grants ${to} a pre-vote while it hears ${conduct.heardFrom ?? 'itself'} lead`)
         }
+        if (message.granted) this.#givesWay(view, conduct, to, nowMs)
         return
       case 'vote-response':
         if (!message.granted) return
@@ -308,6 +311,13 @@ export class ElectionConduct {
     )
     if (nowMs - answeredMs > this.#timeoutMs / 2 || view.commitIndex > view.disk.log.lastIndex) return
     throw this.#broken(view, 'steps down, although a quorum answers and its disk has all committed entries')
+  }
+
+  /** Of two nodes that ask at the same moment, only the one with the greater ID gives way (decision 0087). */
+  #givesWay(view: NodeView, conduct: Conduct, candidate: NodeId, nowMs: number): void {
+    const { term } = view.hardState
+    if (conduct.gaveWay?.term === term || (view.role === 'pre-candidate' && view.id < candidate)) return
+    conduct.gaveWay = { term, atMs: nowMs }
   }
 
   #asks(view: NodeView, conduct: Conduct, nowMs: number): void {
@@ -444,6 +454,7 @@ export class ElectionConduct {
     const alone = isOnlyVoter(this.#config(view), view.id) && view.log.configIndex(0) <= view.commitIndex
     const hasNobody = alone && conduct.heardFrom === undefined && view.role === 'follower'
     if (silentMs <= (hasNobody ? this.#timeoutMs / 2 : 2.5 * this.#longestMs(view) + this.#delayMs(view))) return
+    if (conduct.gaveWay !== undefined && nowMs - conduct.gaveWay.atMs < conduct.adaptedMs) return
     if (!this.#mayBeVoter(view, known())) conduct.cannotCampaign(nowMs)
     else throw this.#broken(view, `has heard no leader for ${silentMs} ms, but does not campaign`)
   }
