@@ -39,6 +39,11 @@ export interface PinProgress {
    * block on disk.
    */
   readonly isWaiting?: boolean
+  /**
+   * Why the fetch of an earlier version of the same lineage has failed, while this pin was waiting for it. The pin of
+   * that version may have been cancelled, so nobody else learns of the failure. This pin continues.
+   */
+  readonly earlierFailure?: string
 }
 
 export interface IpfsPinOptions extends AbortOptions, PinPrivacy {

@@ -9,7 +9,7 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { BoundedMap, backoffMs, untilAborted } from '@quorate/base'
+import { BoundedMap, backoffMs, errorMessage, untilAborted } from '@quorate/base'
 import type { PinProgress } from '../../connector.ts'
 
 /**
@@ -98,6 +98,10 @@ export class LineageTurns {
     const stalls = this.#stalls.get(lineage) ?? 0
     let requests = 0
     let progressAtMs = performance.now()
+    let last: PinProgress = { blocks: 0, bytes: 0 }
+    const reportFailure = (earlierFailure: string): void => {
+      for (const waiter of turn.waiters) waiter({ blocks: last.blocks, bytes: last.bytes, earlierFailure })
+    }
     const watch = setInterval(() => {
       const nowMs = performance.now()
       if (turn.waiters.size > 0 || !wanted.aborted) turn.wantedAtMs = nowMs
@@ -105,12 +109,13 @@ export class LineageTurns {
       const isStalled = nowMs - progressAtMs >= backoffMs(PATIENCE_MS, LONGEST_PATIENCE_MS, stalls)
       if (isStalled && turn.waiters.size > 0) this.#stalls.set(lineage, stalls + 1)
       else if (nowMs - turn.wantedAtMs < UNWANTED_MS) return
+      if (nowMs - progressAtMs >= LONGEST_PATIENCE_MS)
+        reportFailure(`no progress for ${LONGEST_PATIENCE_MS / 1000} seconds`)
       ending.abort()
     }, WATCH_INTERVAL_MS)
-    let blocks = 0
     const report: Report = (progress) => {
-      if (progress.blocks > blocks) progressAtMs = performance.now()
-      blocks = progress.blocks
+      if (progress.blocks > last.blocks) progressAtMs = performance.now()
+      last = progress
       ownReport(progress)
       // What this fetch has read says nothing about the copy of a waiting pin.
       const { unreadBlocks: _unread, ...shared } = progress
@@ -125,8 +130,9 @@ export class LineageTurns {
       this.#stalls.delete(lineage)
       return result
     } catch (error) {
-      if (!ending.signal.aborted) throw error
-      return false
+      if (ending.signal.aborted) return false
+      reportFailure(errorMessage(error))
+      throw error
     } finally {
       clearInterval(watch)
       this.#turns.delete(lineage)

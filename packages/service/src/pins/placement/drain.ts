@@ -41,7 +41,8 @@ export interface DrainComponents {
   /** Returns why the drained peer kept one of those copies when they were last counted. */
   readonly whyKept?: () => string | undefined
   readonly handOver?:
-    | (Pick<HandOver, 'countRemoved' | 'confirmPins' | 'passRemoved'> & Partial<Pick<HandOver, 'waitsFor'>>)
+    | (Pick<HandOver, 'countRemoved' | 'confirmPins' | 'passRemoved' | 'confirmNewPins'> &
+        Partial<Pick<HandOver, 'waitsFor'>>)
     | undefined
   /** @default there are no trees */
   readonly trees?: Pick<HandOver, 'latestRoot' | 'statusOfTree'> | undefined
@@ -144,8 +145,9 @@ async function* finish(
   const work = async (): Promise<void> => {
     // Skip this step if pins are already stuck, because it would count them a second time.
     if (last.stuck === 0) await handOver.confirmPins(moved, (isSafe) => (isSafe ? unchecked-- : stuckPins++), call)
-    // Removed pins are handled last, because a pin may be removed while it is being moved.
+    // Removed pins are handled afterwards, because a pin may be removed while it is being moved.
     await handOver.passRemoved((isSafe) => (isSafe ? removed-- : stuckRemoved++), call)
+    if (stuckPins === 0) await handOver.confirmNewPins((isSafe) => isSafe || stuckPins++, call)
     // Count again. The peer may have removed a copy after it was counted, and that pin is then not in `moved`.
     if (leftCopies > 0 && last.stuck === 0) leftCopies = await keptCopies(call)
     if (moved.size === 0 || stuckPins > 0) return

@@ -12,6 +12,7 @@ import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/bas
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
 import {
@@ -37,6 +38,10 @@ const PAUSE_MS = 250
 const ATTEMPTS = 3
 /** For 0.26.0: it answers only for one root, so this many attempts may fail because the tree has changed meanwhile. */
 const MAX_CHANGES = 40
+/** How often the pinset is searched for new pins. There is a limit, because clients may never stop adding pins. */
+const NEW_PIN_PASSES = 3
+/** A pin gets its time before it is committed, so one that is this much older than the drain may still be new. */
+const NEW_PIN_MARGIN_MS = 60_000
 
 /** Statuses which mean that a peer has the content. */
 export const HELD: ReadonlySet<TrackerStatus | undefined> = new Set([
@@ -97,6 +102,11 @@ export class HandOver {
   readonly #sinceMs = performance.now()
   /** For each lineage, the versions that `statusOfTree` asks for. They stay the same, so that a holder reaches them. */
   readonly #trees = new Map<string, TreeVersions>()
+  /** For each holder and lineage, how many answers in a row have been failures while the root changed. */
+  readonly #changes = new Map<string, number>()
+  readonly #newFromMs = clusterClock.now() - NEW_PIN_MARGIN_MS
+  /** The pins since `#newFromMs` that have been dealt with. */
+  readonly #seen = new Set<CidString>()
   /** What the hand-over has most recently waited for. */
   waitsFor: string | undefined
 
@@ -125,7 +135,16 @@ export class HandOver {
   async statusOfTree(peer: PeerIdString, lineage: string, latest: Pin, options: AbortOptions): Promise<TrackerStatus> {
     const tree = this.#trees.getOrInsertComputed(lineage, () => versionsAfterNow(lineage, latest))
     const answer = await peekAtTree(this.#parts, peer, latest.cid, tree, options)
-    return isComplete(answer) ? 'pinned' : answer.state === 'failed' ? 'pin_error' : 'pinning'
+    const key = `${peer} ${lineage}`
+    if (answer.state !== 'failed') {
+      this.#changes.delete(key)
+      return isComplete(answer) ? 'pinned' : 'pinning'
+    }
+    // For 0.26.0: it refuses a root that has been replaced. The limit lets a real failure show in a tree that never rests.
+    const changes = (this.#changes.get(key) ?? 0) + 1
+    this.#changes.set(key, changes)
+    const hasChanged = changes < MAX_CHANGES && (await this.latestRoot(latest, options))?.cid !== latest.cid
+    return hasChanged ? 'pinning' : 'pin_error'
   }
 
   /**
@@ -135,12 +154,34 @@ export class HandOver {
    *   given by its lineage
    */
   async confirmPins(moved: ReadonlySet<CidString>, onDone: OnDone, options: AbortOptions): Promise<void> {
+    await this.#confirmEach((pin) => this.#isOwn(pin) || moved.has(lineageOf(pin) ?? pin.cid), onDone, options)
+  }
+
+  /**
+   * Like `confirmPins`, for the pins that were added since that call, such as the next version of a name. A drained
+   * peer still gets the pins that are allocated to all peers.
+   */
+  async confirmNewPins(onDone: OnDone, options: AbortOptions): Promise<void> {
+    const isNew = (pin: Pin): boolean =>
+      pin.timestampMs >= this.#newFromMs && !this.#seen.has(pin.cid) && lineageOf(pin) === undefined && this.#isOwn(pin)
+    for (let pass = 0, seen = -1; pass < NEW_PIN_PASSES && this.#seen.size > seen; pass++) {
+      seen = this.#seen.size
+      await this.#confirmEach(isNew, onDone, options)
+    }
+  }
+
+  #isOwn(pin: Pin): boolean {
+    return concerns(pin, memberIn(this.#parts.members, this.#peer))
+  }
+
+  async #confirmEach(isWanted: (pin: Pin) => boolean, onDone: OnDone, options: AbortOptions): Promise<void> {
     // Verification is pointless if the drained peer is down, because a damaged copy could not be repaired from it.
     if (this.#isDown) return
     const { pins, statusAt } = this.#parts
     await each(pins.list(options), CONCURRENT_PINS, async (pin) => {
+      if (!isWanted(pin)) return
+      if (pin.timestampMs >= this.#newFromMs) this.#seen.add(pin.cid)
       const lineage = lineageOf(pin)
-      if (!concerns(pin, memberIn(this.#parts.members, this.#peer)) && !moved.has(lineage ?? pin.cid)) return
       // The drained peer may have an earlier version of a tree, even if it lacks the current root.
       const isHeld = async (cid: CidString): Promise<boolean> =>
         lineage !== undefined ||

@@ -8,7 +8,7 @@
  * or unpin of a root of that tree corrects it.
  */
 
-import { type AbortOptions, orUndefined } from '@quorate/base'
+import { type AbortOptions, BoundedMap, orUndefined } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import { inlineBytes, localBlock, NodeSet, PbNode, parseCid, unpackCid, walkDag } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
@@ -20,6 +20,9 @@ import type { TrackerParts } from './parts.ts'
 /** Measuring the room for a tree reads its blocks, so the result is reused for this multiple of the time it took. */
 const REUSE_FACTOR = 100
 const LEAST_REUSE_MS = 4000
+const MAX_FAILURES = 10_000
+/** A lasting fault makes the next versions fail within this time. After an older failure, a fetch may be under way. */
+const RECENT_MS = 90_000
 
 export type LastVersionsComponents = TrackerParts<'store' | 'connector' | 'lookUp' | 'write' | 'clock'>
 
@@ -30,6 +33,8 @@ export class LastVersions {
   readonly #lineagesByCid = new Map<CidString, Set<string>>()
   /** The lineages whose newer versions have failed for lack of space, with the last result of `roomFor`. */
   readonly #full = new Map<string, { readonly bytes: number; readonly untilMs: number } | undefined>()
+  /** The last failure of each lineage since its last complete version, if it has one. */
+  readonly #failures = new BoundedMap<string, { readonly error: string; readonly atMs: number }>(MAX_FAILURES)
   #writes = 0
 
   constructor(components: LastVersionsComponents, stored: Iterable<LastVersion>) {
@@ -68,9 +73,10 @@ export class LastVersions {
     return this.#byLineage.get(lineage)
   }
 
-  /** Whether a version that is newer than the last complete one has failed for lack of space. */
-  lacksRoom(lineage: string): boolean {
-    return this.#full.has(lineage)
+  /** Returns the last failure to pin a version, unless a version has been completed since. */
+  failureOf(lineage: string): { readonly error: string; readonly isRecent: boolean } | undefined {
+    const failure = this.#failures.get(lineage)
+    return failure && { error: failure.error, isRecent: this.#parts.clock.elapsed() - failure.atMs < RECENT_MS }
   }
 
   has(cid: CidString): boolean {
@@ -96,6 +102,12 @@ export class LastVersions {
   /** Records a version that this peer has pinned under a lease, unless it has a newer one. */
   adopt({ lineage, cid, timestampMs }: LastVersion): Promise<void> {
     return this.#setIfNewer({ lineage, cid, timestampMs })
+  }
+
+  /** Notes that a pin has failed. The tracker forgets that as soon as the next version of a tree replaces the pin. */
+  failed(pin: Pin, error: string): void {
+    const lineage = likelyLineageOf(pin)
+    if (lineage !== undefined) this.#failures.set(lineage, { error, atMs: this.#parts.clock.elapsed() })
   }
 
   /** Notes that a pin has failed because the IPFS node has no room. */
@@ -210,6 +222,7 @@ export class LastVersions {
     const others = this.#lineagesByCid.get(previous)
     if (others?.delete(lineage) === true && others.size === 0) this.#lineagesByCid.delete(previous)
     this.#full.delete(lineage)
+    this.#failures.delete(lineage)
     if (version === undefined) return void this.#byLineage.delete(lineage)
     this.#byLineage.set(lineage, version)
     if (version.cid !== EMPTY_ROOT)

@@ -75,7 +75,7 @@ export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'loo
   readonly beforePin?: (() => Promise<void>) | undefined
   readonly reasonToKeep: ReasonToKeep
   readonly beforeFetch?: BeforeFetch | undefined
-  readonly versions: Pick<LastVersions, 'whilePinning' | 'failedForSpace' | 'unpinned' | 'has'>
+  readonly versions: Pick<LastVersions, 'whilePinning' | 'failed' | 'failedForSpace' | 'unpinned' | 'has'>
   readonly repairInKubo: KuboRepair
   readonly predecessorOf?: PredecessorOf | undefined
   /** Takes an error message, and returns it with added advice on how to fix the problem. */
@@ -218,6 +218,7 @@ export class Run {
       this.#components.random()
     )
     const failed = code === 'no-space' ? { ...retry, isFull: true } : retry
+    if (stored.kind === 'pin') this.#components.versions.failed(stored.pin, error)
     if (code === 'no-space') this.#components.versions.failedForSpace(stored.pin)
     const isErased = code === 'denied'
     // A pin that is marked as erased is not retried until the block is allowed again. If that may already have happened
@@ -257,6 +258,8 @@ export class Run {
 
   #progressed(progress: PinProgress): void {
     this.#providerReport = progress.providerReport ?? this.#providerReport
+    if (progress.earlierFailure !== undefined)
+      this.#components.versions.failed(this.operation.pin, progress.earlierFailure.slice(0, MAX_REASON_LENGTH))
     this.isWaiting = progress.isWaiting
     this.#unreadBlocks = progress.unreadBlocks
     if (progress.blocks <= this.blocks && progress.bytes <= this.bytes) return

@@ -21,7 +21,7 @@ const MAX_VERSIONS = 8
 
 export interface TreeCopiesComponents extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'lookUp'> {
   readonly tracker: Pick<PinTracker, 'status'>
-  readonly versions: Pick<LastVersions, 'of' | 'lacksRoom'>
+  readonly versions: Pick<LastVersions, 'of' | 'failureOf'>
 }
 
 /** A tree without removed files has one root for both lineages, which is recorded under the lineage of its files. */
@@ -50,14 +50,17 @@ export class TreeCopies {
     return await this.#isPinned(own.cid, call)
   }
 
-  /** Tells whether this peer is still catching up with a tree, or has failed to. */
-  async progress(lineage: string, latest: Pin, call: AbortOptions): Promise<CheckAnswer> {
+  /** Returns the answer of a peer that has failed to follow a tree, and undefined if it has not. */
+  async failure(lineage: string, latest: Pin, call: AbortOptions): Promise<CheckAnswer | undefined> {
     const { status, error, attemptCount } = await this.#parts.tracker.status(latest.cid, call)
+    if (status === 'pinned') return undefined
     if (status === 'cluster_error' || (status === 'pin_error' && attemptCount > 0))
       return { state: 'failed', detail: (error || status).slice(0, MAX_DETAIL_LENGTH) }
-    return this.#parts.versions.lacksRoom(recordedAs(lineage, latest))
-      ? { state: 'failed', detail: 'it has no room for the tree' }
-      : { state: 'fetching', detail: '' }
+    // The current root of a busy tree is too young to have failed.
+    const earlier = this.#parts.versions.failureOf(recordedAs(lineage, latest))
+    return (
+      earlier && { state: earlier.isRecent ? 'failed' : 'fetching', detail: earlier.error.slice(0, MAX_DETAIL_LENGTH) }
+    )
   }
 
   /** Implements `CopyChecksComponents.lineageOf`. The outer root contains the root, so one check serves both. */

@@ -89,7 +89,8 @@ describe('a peer is drained', () => {
           await checked.promise
           kept = 0
         },
-        passRemoved: async () => undefined
+        passRemoved: async () => undefined,
+        confirmNewPins: async () => undefined
       }
     }
     const reports: number[] = []
@@ -112,7 +113,12 @@ describe('a peer is drained', () => {
         const peerMap = { a: { status: 'remote' }, b: { status: 'pinned' } }
         yield [{ cid: 'moved', allocations: ['b'], metadata: {}, peerMap } as unknown as GlobalPinInfo]
       },
-      handOver: { countRemoved: async () => 0, confirmPins: async () => undefined, passRemoved: async () => undefined }
+      handOver: {
+        countRemoved: async () => 0,
+        confirmPins: async () => undefined,
+        passRemoved: async () => undefined,
+        confirmNewPins: async () => undefined
+      }
     }
     let last: DrainProgress | undefined
     for await (last of watchDrain(parts, 'a', {})) nowMs += 11_000
@@ -130,7 +136,8 @@ describe('a peer is drained', () => {
       handOver: {
         countRemoved: async () => 0,
         confirmPins: async () => void steps.push('pins'),
-        passRemoved: async () => void steps.push('trash')
+        passRemoved: async () => void steps.push('trash'),
+        confirmNewPins: async () => void steps.push('new pins')
       }
     }
     const interrupted = watchDrain(parts, 'a', {})
@@ -139,7 +146,7 @@ describe('a peer is drained', () => {
     assert.equal(steps.length, 0)
     kept = 0
     await Array.fromAsync(watchDrain(parts, 'a', {}))
-    assert.deepEqual(steps, ['pins', 'trash'])
+    assert.deepEqual(steps, ['pins', 'trash', 'new pins'])
   })
 
   it('never, if no other peer can store a pin that was moved', async (context) => {

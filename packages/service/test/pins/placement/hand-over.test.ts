@@ -69,6 +69,11 @@ function drain(t: TestContext, { answers = {}, pin, isDown = false, ...parts }: 
   return {
     handOver,
     confirm: () => finish((onDone) => handOver.confirmPins(new Set([moved.cid, 'files']), onDone, {})),
+    confirmWithNew: () =>
+      finish(async (onDone) => {
+        await handOver.confirmPins(new Set(), onDone, {})
+        await handOver.confirmNewPins(onDone, {})
+      }),
     pass: () => finish((onDone) => handOver.passRemoved(onDone, {}))
   }
 }
@@ -119,6 +124,32 @@ describe('a pin of a drained peer', () => {
     await confirm()
     assert.deepEqual(checked, [2, 3, 3, 3].map(testCid))
   })
+})
+
+describe('a pin for all peers that is replaced during the hand-over', () => {
+  const version = (number: number) => testPin(number, { allocations: [], timestampMs: Date.now() })
+
+  it('has its successor checked, once', async (t) => {
+    let lists = 0
+    const pins = { list: () => stream([version(lists++ === 0 ? 1 : 2)]) }
+    const { confirmWithNew } = drain(t, { pins, answers: { b: ['intact'] } })
+    assert.deepEqual(await confirmWithNew(), [[true, false], 'bbababa'])
+  })
+
+  it('does not keep the drain from ending', async (t) => {
+    let lists = 0
+    const pins = { list: () => stream([version(++lists)]) }
+    const { confirmWithNew } = drain(t, { pins, checkAt: async () => ({ state: 'intact', detail: '' }) })
+    assert.deepEqual((await confirmWithNew())[0], [true, true, true, true])
+  })
+})
+
+it('a holder that refuses a replaced root is still fetching the tree, unless it always refuses', async (t) => {
+  const { handOver } = drain(t, { lookUp: async () => ({ pin: undefined, kept: undefined, latest: rootOf(2) }) })
+  const status = (number: number) => handOver.statusOfTree('b', 'files', rootOf(number), {})
+  assert.deepEqual([await status(1), await status(2)], ['pinning', 'pin_error'])
+  for (let count = 0; count < 40; count++) await status(1)
+  assert.equal(await status(1), 'pin_error')
 })
 
 describe('retained content of a drained peer', () => {

@@ -10,6 +10,7 @@ import { reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
 import { LastVersions } from '../../../src/pins/tracker/last-versions.ts'
 import { queuedOperation } from '../../../src/pins/tracker/operation.ts'
 import { idOf, type LastVersion, OperationStore } from '../../../src/pins/tracker/operation-store.ts'
+import { type OwnCopiesComponents, ownCopies } from '../../../src/pins/tracker/own-copies.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { LINEAGE } from '../../../src/state/pins/marks.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
@@ -44,13 +45,13 @@ class Holder {
   folder = ''
   tracker!: LocalPinTracker
 
-  static async start(t: TestContext): Promise<Holder> {
+  static async start(t: TestContext, isFetched = true): Promise<Holder> {
     const holder = new Holder()
     t.after(() => holder.tracker.stop())
     holder.folder = `${await temporaryFolder(t)}/tracker`
     holder.clock.settle = () => holder.tracker.settled()
     await holder.start()
-    await holder.write(1)
+    await holder.write(1, { isFetched })
     return holder
   }
 
@@ -104,6 +105,29 @@ class Holder {
     if (!isFetched) this.ipfs.hangs.add(this.current.cid)
     await this.change('pin', this.current)
     if (old !== undefined) await this.change('unpin', old)
+  }
+
+  /** Returns what a drain is told that accepts every version. Undefined means that the copy is complete. */
+  async answer(): Promise<string | undefined> {
+    const { tracker, ipfs: connector, pinset, current: latest } = this
+    const parts = {
+      peerId: SELF,
+      tracker,
+      versions: tracker.versions,
+      connector,
+      pinset,
+      lookUp: async () => ({ latest })
+    }
+    const request = {
+      cid: latest!.cid,
+      mode: 'recursive',
+      reason: 'peek',
+      withinMs: 0,
+      tree: { lineage: 'files', fromMs: 0 }
+    } as const
+    return (
+      await ownCopies({ ...plainCluster(pinset), ...parts } as unknown as OwnCopiesComponents).unsettled(request, {})
+    )?.state
   }
 
   async stored(): Promise<string[]> {
@@ -202,6 +226,26 @@ describe('a holder of a tree', () => {
     holder.isVerified = true
     assert.deepEqual(await holder.stored(), [])
   })
+
+  for (const isNew of [false, true])
+    for (const isCancelled of [false, true])
+      it(`tells a drain that ${isCancelled ? 'the fetch of a replaced' : 'a'} version has failed, ${isNew ? 'without' : 'despite'} a complete one`, async (t) => {
+        const holder = await Holder.start(t, !isNew)
+        await holder.write(2, { isFetched: false })
+        assert.equal(await holder.answer(), isNew ? 'fetching' : undefined)
+        const call = holder.ipfs.pending(testCid(2))!
+        if (isCancelled) call.options.onProgress!({ blocks: 0, bytes: 0, earlierFailure: 'full' })
+        else call.reject(new IpfsRequestError('full', 'no-space'))
+        await holder.tracker.settled()
+        assert.equal(await holder.answer(), 'failed')
+        await holder.write(3, { isFetched: false })
+        assert.equal(await holder.answer(), 'failed')
+        await holder.clock.advance(2 * MINUTE)
+        assert.equal(await holder.answer(), 'fetching')
+        await holder.write(4)
+        await holder.write(5, { isFetched: false })
+        assert.equal(await holder.answer(), undefined)
+      })
 
   it('measures its room again later', async (t) => {
     const holder = await Holder.start(t)

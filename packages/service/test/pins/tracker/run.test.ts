@@ -45,6 +45,7 @@ function attempt({ pin, trial = false, operation: changes, versions, ...parts }:
     reasonToKeep: async () => undefined,
     versions: {
       whilePinning: (_pin, _call, pinning) => pinning(),
+      failed: () => undefined,
       failedForSpace: () => events.push('full'),
       unpinned: async () => void events.push('unpinned'),
       has: () => false,
