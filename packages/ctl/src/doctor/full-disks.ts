@@ -32,7 +32,7 @@ function collecting(bytes: number, hasTrash: boolean): string {
   const amount = bytes === 0 ? '' : ` (at least ${formatBytes(bytes)})`
   // The bytes may be plain garbage, and a purge cannot be undone.
   return hasTrash
-    ? `delete unpinned blocks with quorate-ctl ipfs gc, and only if that frees too little, empty the trash for good with quorate-ctl pin purge --all and collect again${amount && ` (together at least ${formatBytes(bytes)})`}`
+    ? `delete unpinned blocks with quorate-ctl ipfs gc, and only if that frees too little, permanently empty the trash with quorate-ctl pin purge --all and collect again${amount && ` (together at least ${formatBytes(bytes)})`}`
     : `delete unpinned blocks${amount} with quorate-ctl ipfs gc`
 }
 

@@ -29,8 +29,8 @@ export function startMode(
 }
 
 /**
- * Returns whether the node starts as a client. A peer that was a client stays a client, unless it is told to be a server or
- * to start a cluster. `--bootstrap` names only the cluster to join, and not a role.
+ * Returns whether the node starts as a client. A peer that was a client stays a client, unless it is told to be a
+ * server or to start a cluster. `--bootstrap` names only the cluster to join, and not a role.
  */
 export async function isClient(config: ServiceConfig, options: RunDaemonOptions): Promise<boolean> {
   const { dataFolder, bootstrapExpect } = config.consensus.raft

@@ -119,8 +119,8 @@ export class Leadership implements Servers {
 
   /**
    * Waits for the write that has kept a successor from taking over: the last entries, or its vote for itself. One sync
-   * can take longer than the leader may refuse writes. The cluster takes writes meanwhile, so the successor may lose its
-   * election, and must then be asked again.
+   * can take longer than the leader may refuse writes. The cluster takes writes meanwhile, so the successor may lose
+   * its election, and must then be asked again.
    *
    * @param termBefore - the term in which the transfer began. A later one shows that the peer has campaigned
    * @returns undefined if the peer does not answer, its disk hangs, or its disk was not the cause

@@ -48,8 +48,8 @@ export function describeFailedQuorum(
 }
 
 /**
- * Says why a server should not lead: every majority includes a voter to which only small packets pass. Returns undefined
- * if that is not so.
+ * Says why a server should not lead: every majority includes a voter to which only small packets pass. Returns
+ * undefined if that is not so.
  */
 export function linkHandicap(config: ClusterConfig, narrow: ReadonlySet<string>): string | undefined {
   const voters = new Set(peersOf([...config.voters, ...config.outgoing]))

@@ -420,7 +420,8 @@ export class TreeQueue {
       throw new Interrupted('', { cause: new NotLeaderError(undefined) })
     })
     if (!isSwitched) return false
-    // Dropped history is a leftover of the old version, unless one change of the batch has brought what the next removed.
+    // Dropped history is a leftover of the old version, unless one change of the batch has brought what the next
+    // removed.
     space.noteSwitch(tree, changes, sizes, builtBytes + broughtBytes - (changes.length === 1 ? givenBytes : 0))
     const done = { root, revision: revision + 1 }
     for (const one of changing) this.#answer(one, { ...done, isCommitted: true })

@@ -11,8 +11,8 @@
  * upload again after 30 minutes.
  *
  * All that an owner has beside its quota shares one budget of two quotas: old and new versions during replacements,
- * leftovers, waste, arriving blocks, and the default history that has not given way yet. Blocks wait while the budget is
- * used up (decision 0104).
+ * leftovers, waste, arriving blocks, and the default history that has not given way yet. Blocks wait while the budget
+ * is used up (decision 0104).
  */
 
 import { type AbortOptions, Backoff, slicesOf } from '@quorate/base'

@@ -1,6 +1,6 @@
 /**
- * Keeps the files of a data folder with one system user. Root may write to any folder, but the peer's own user could not
- * open the files that root leaves there. The owner of the folder itself is ignored, because the mount point of a
+ * Keeps the files of a data folder with one system user. Root may write to any folder, but the peer's own user could
+ * not open the files that root leaves there. The owner of the folder itself is ignored, because the mount point of a
  * Kubernetes volume belongs to root.
  */
 
@@ -12,7 +12,9 @@ import { orUndefined } from '@quorate/base'
 import { ConfigFolderError } from '@quorate/config/errors'
 import { folderLayout } from './paths.ts'
 
-/** The types of the file systems that may give root's files to another user: NFS, SMB, FUSE, 9p, FAT, exFAT and NTFS. */
+/**
+ * The types of the file systems that may give root's files to another user: NFS, SMB, FUSE, 9p, FAT, exFAT and NTFS.
+ */
 const MAPPING_TYPES = new Set([0x6969, 0xff534d42, 0xfe534d42, 0x65735546, 0x01021997, 0x4d44, 0x2011bab0, 0x7366746e])
 /** Bounds the search for a file of another user. The databases come before the blocks, because they are less deep. */
 const MAX_SEARCHED = 20_000

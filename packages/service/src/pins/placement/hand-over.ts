@@ -140,7 +140,8 @@ export class HandOver {
       this.#changes.delete(key)
       return isComplete(answer) ? 'pinned' : 'pinning'
     }
-    // For 0.26.0: it refuses a root that has been replaced. The limit lets a real failure show in a tree that never rests.
+    // For 0.26.0: it refuses a root that has been replaced. The limit lets a real failure show in a tree that never
+    // rests.
     const changes = (this.#changes.get(key) ?? 0) + 1
     this.#changes.set(key, changes)
     const hasChanged = changes < MAX_CHANGES && (await this.latestRoot(latest, options))?.cid !== latest.cid

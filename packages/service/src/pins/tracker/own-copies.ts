@@ -36,7 +36,8 @@ export function ownCopies(parts: OwnCopiesComponents): Omit<CopyChecksComponents
       const { cid, tree } = request
       const latest = tree && (await trees.latest(cid, tree.lineage, options))
       if (tree === undefined || latest === undefined) return await unsettled(parts, request, options)
-      // An earlier version must not stand in for newer ones that this peer cannot get. The caller may be their only holder.
+      // An earlier version must not stand in for newer ones that this peer cannot get. The caller may be their only
+      // holder.
       const failure = await trees.failure(tree.lineage, latest, options)
       if (failure !== undefined) return failure
       if (await trees.hasOneOf(tree, latest, options)) return undefined

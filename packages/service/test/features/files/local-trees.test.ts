@@ -7,8 +7,10 @@ import { ApiError, defaultPinOptions } from '@quorate/client/api'
 import { NotLeaderError } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
 import { type TemporaryClaim, treeMethods } from '../../../src/features/files/calls.ts'
+import { retentionOf } from '../../../src/features/files/default-history.ts'
 import { LocalTrees } from '../../../src/features/files/local-trees.ts'
 import { OwnerLog } from '../../../src/features/owners/index.ts'
+import type { StoredTree } from '../../../src/state/trees/stored-tree.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
 import { HOUR_MS, openServer, PEERS } from '../../pins/single-server.ts'
 import { testCid } from '../../state/fixtures.ts'
@@ -34,7 +36,7 @@ async function open(t: TestContext) {
     ...server,
     id: 'a',
     privacySwitch: { tryOn: async () => false },
-    policy: { keepRemovedMs: HOUR_MS },
+    retention: (tree: StoredTree) => retentionOf(tree, HOUR_MS, true),
     holders: { copiesOf: () => copies, place: async () => ({ holders: [PEERS[3]], minimum: 1 }) },
     queue: { submit: (request: typeof REQUEST, signal: AbortSignal) => attempt('a', request, signal) },
     raft: { waitApplied: async (index: number) => Promise.reject(new Error(`${applied.push(index)} is late`)) },
