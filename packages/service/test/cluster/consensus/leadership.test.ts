@@ -170,6 +170,7 @@ describe('a transfer of leadership', () => {
       rpc.onCall = async () => ({ error: '', term: 9, role: rpc.calls.length < 2 ? 'candidate' : role })
       assert.equal(await leadership.transfer('c'), 'c')
       assert.equal(raft.asked.length, attempts)
+      t.mock.reset()
     }
   })
 
