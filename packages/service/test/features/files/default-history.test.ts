@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import * as fc from 'fast-check'
 import { nextShortage, type Shortage } from '../../../src/features/files/default-history.ts'
 
-it('finds nearly the least history that must go, in few rounds, however little each version frees', () => {
+it('finds nearly the least history that must go, in few rounds, however little each version frees', async () => {
   const version = fc.record({ freed: fc.constantFrom(0, 1, 1000), shared: fc.constantFrom(0, 1e6) })
   const past = fc.array(version, { minLength: 1, maxLength: 500, size: 'max' })
   const property = fc.property(past, fc.integer({ min: 1, max: 100_000 }), (versions, needed) => {
@@ -21,5 +21,5 @@ it('finds nearly the least history that must go, in few rounds, however little e
     const least = firstWith((at) => sumOf(at) >= needed)
     assert.ok(least <= droppedCount && droppedCount <= (least * 16) / 15, `${droppedCount} for ${least}`)
   })
-  fc.assert(property, { seed: 1, numRuns: 100 })
+  await fc.assert(property, { seed: 1, numRuns: 100 })
 })
