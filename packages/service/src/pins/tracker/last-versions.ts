@@ -23,6 +23,16 @@ const LEAST_REUSE_MS = 4000
 const MAX_FAILURES = 10_000
 /** A lasting fault makes the next versions fail within this time. After an older failure, a fetch may be under way. */
 const RECENT_MS = 90_000
+/** After a failure, a retry counts as running for this long after each new block. */
+const PROGRESS_MS = 10_000
+
+interface Failure {
+  readonly error: string
+  readonly atMs: number
+  /** How far the failed attempt got. A retry counts these blocks again, so only further ones are progress. */
+  readonly blocks: number
+  progressAtMs?: number
+}
 
 export type LastVersionsComponents = TrackerParts<'store' | 'connector' | 'lookUp' | 'write' | 'clock'>
 
@@ -34,7 +44,7 @@ export class LastVersions {
   /** The lineages whose newer versions have failed for lack of space, with the last result of `roomFor`. */
   readonly #full = new Map<string, { readonly bytes: number; readonly untilMs: number } | undefined>()
   /** The last failure of each lineage since its last complete version, if it has one. */
-  readonly #failures = new BoundedMap<string, { readonly error: string; readonly atMs: number }>(MAX_FAILURES)
+  readonly #failures = new BoundedMap<string, Failure>(MAX_FAILURES)
   #writes = 0
 
   constructor(components: LastVersionsComponents, stored: Iterable<LastVersion>) {
@@ -73,10 +83,16 @@ export class LastVersions {
     return this.#byLineage.get(lineage)
   }
 
-  /** Returns the last failure to pin a version, unless a version has been completed since. */
-  failureOf(lineage: string): { readonly error: string; readonly isRecent: boolean } | undefined {
+  /**
+   * Returns the last failure to pin a version, unless a version has been completed since. `isCurrent` is false if the
+   * failure is old, or a retry is fetching new blocks.
+   */
+  failureOf(lineage: string): { readonly error: string; readonly isCurrent: boolean } | undefined {
     const failure = this.#failures.get(lineage)
-    return failure && { error: failure.error, isRecent: this.#parts.clock.elapsed() - failure.atMs < RECENT_MS }
+    if (failure === undefined) return undefined
+    const { error, atMs, progressAtMs = -Infinity } = failure
+    const nowMs = this.#parts.clock.elapsed()
+    return { error, isCurrent: nowMs - atMs < RECENT_MS && nowMs - progressAtMs >= PROGRESS_MS }
   }
 
   has(cid: CidString): boolean {
@@ -105,9 +121,15 @@ export class LastVersions {
   }
 
   /** Notes that a pin has failed. The tracker forgets that as soon as the next version of a tree replaces the pin. */
-  failed(pin: Pin, error: string): void {
+  failed(pin: Pin, error: string, blocks: number): void {
     const lineage = likelyLineageOf(pin)
-    if (lineage !== undefined) this.#failures.set(lineage, { error, atMs: this.#parts.clock.elapsed() })
+    if (lineage !== undefined) this.#failures.set(lineage, { error, blocks, atMs: this.#parts.clock.elapsed() })
+  }
+
+  /** Notes that the running attempt of a pin has advanced to this number of blocks. */
+  progressed(pin: Pin, blocks: number): void {
+    const failure = this.#failures.size === 0 ? undefined : this.#failures.get(likelyLineageOf(pin) ?? '')
+    if (failure !== undefined && blocks > failure.blocks) failure.progressAtMs = this.#parts.clock.elapsed()
   }
 
   /** Notes that a pin has failed because the IPFS node has no room. */

@@ -75,7 +75,10 @@ export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'loo
   readonly beforePin?: (() => Promise<void>) | undefined
   readonly reasonToKeep: ReasonToKeep
   readonly beforeFetch?: BeforeFetch | undefined
-  readonly versions: Pick<LastVersions, 'whilePinning' | 'failed' | 'failedForSpace' | 'unpinned' | 'has'>
+  readonly versions: Pick<
+    LastVersions,
+    'whilePinning' | 'failed' | 'progressed' | 'failedForSpace' | 'unpinned' | 'has'
+  >
   readonly repairInKubo: KuboRepair
   readonly predecessorOf?: PredecessorOf | undefined
   /** Takes an error message, and returns it with added advice on how to fix the problem. */
@@ -218,7 +221,8 @@ export class Run {
       this.#components.random()
     )
     const failed = code === 'no-space' ? { ...retry, isFull: true } : retry
-    if (stored.kind === 'pin') this.#components.versions.failed(stored.pin, error)
+    if (stored.kind === 'pin' && this.ended !== 'stalled')
+      this.#components.versions.failed(stored.pin, error, this.blocks)
     if (code === 'no-space') this.#components.versions.failedForSpace(stored.pin)
     const isErased = code === 'denied'
     // A pin that is marked as erased is not retried until the block is allowed again. If that may already have happened
@@ -258,13 +262,15 @@ export class Run {
 
   #progressed(progress: PinProgress): void {
     this.#providerReport = progress.providerReport ?? this.#providerReport
+    const { versions } = this.#components
     if (progress.earlierFailure !== undefined)
-      this.#components.versions.failed(this.operation.pin, progress.earlierFailure.slice(0, MAX_REASON_LENGTH))
+      versions.failed(this.operation.pin, progress.earlierFailure.slice(0, MAX_REASON_LENGTH), progress.blocks)
     this.isWaiting = progress.isWaiting
     this.#unreadBlocks = progress.unreadBlocks
     if (progress.blocks <= this.blocks && progress.bytes <= this.bytes) return
     this.blocks = Math.max(this.blocks, progress.blocks)
     this.bytes = Math.max(this.bytes, progress.bytes)
+    versions.progressed(this.operation.pin, progress.blocks)
     this.progressAtMs = this.#components.clock.elapsed()
   }
 

@@ -59,7 +59,7 @@ export class TreeCopies {
     // The current root of a busy tree is too young to have failed.
     const earlier = this.#parts.versions.failureOf(recordedAs(lineage, latest))
     return (
-      earlier && { state: earlier.isRecent ? 'failed' : 'fetching', detail: earlier.error.slice(0, MAX_DETAIL_LENGTH) }
+      earlier && { state: earlier.isCurrent ? 'failed' : 'fetching', detail: earlier.error.slice(0, MAX_DETAIL_LENGTH) }
     )
   }
 

@@ -247,6 +247,23 @@ describe('a holder of a tree', () => {
         assert.equal(await holder.answer(), undefined)
       })
 
+  it('tells a drain that it is fetching while a retry gets further than the attempt that failed', async (t) => {
+    const holder = await Holder.start(t)
+    await holder.write(2, { isFetched: false })
+    const failing = holder.ipfs.pending(testCid(2))!
+    failing.options.onProgress!({ blocks: 5, bytes: 500 })
+    failing.reject(new Error('the connection was reset'))
+    await holder.tracker.settled()
+    await holder.write(3, { isFetched: false })
+    const { onProgress } = holder.ipfs.pending(testCid(3))!.options
+    onProgress!({ blocks: 5, bytes: 500 })
+    assert.equal(await holder.answer(), 'failed')
+    onProgress!({ blocks: 6, bytes: 600 })
+    assert.equal(await holder.answer(), 'fetching')
+    await holder.clock.advance(15_000)
+    assert.equal(await holder.answer(), 'failed')
+  })
+
   it('measures its room again later', async (t) => {
     const holder = await Holder.start(t)
     await holder.write(2, { isFetched: false })

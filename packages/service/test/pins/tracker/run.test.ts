@@ -46,6 +46,7 @@ function attempt({ pin, trial = false, operation: changes, versions, ...parts }:
     versions: {
       whilePinning: (_pin, _call, pinning) => pinning(),
       failed: () => undefined,
+      progressed: () => undefined,
       failedForSpace: () => events.push('full'),
       unpinned: async () => void events.push('unpinned'),
       has: () => false,
