@@ -1,21 +1,17 @@
 /**
  * Keeps the files of a data folder with one system user. Root may write to any folder, but the peer's own user could
- * not open the files that root leaves there. The owner of the folder itself is ignored, because the mount point of a
- * Kubernetes volume belongs to root.
+ * not open the files that root leaves there. The owner of the folder alone does not decide, because the mount
+ * point of a Kubernetes volume belongs to root.
  */
 
 import { randomUUID } from 'node:crypto'
-import { access, constants, open, readdir, realpath, rm, stat, statfs } from 'node:fs/promises'
+import { access, constants, open, readdir, realpath, rm, stat } from 'node:fs/promises'
 import { userInfo } from 'node:os'
-import { join, sep } from 'node:path'
+import { dirname, join, sep } from 'node:path'
 import { orUndefined } from '@quorate/base'
 import { ConfigFolderError } from '@quorate/config/errors'
 import { folderLayout } from './paths.ts'
 
-/**
- * The types of the file systems that may give root's files to another user: NFS, SMB, FUSE, 9p, FAT, exFAT and NTFS.
- */
-const MAPPING_TYPES = new Set([0x6969, 0xff534d42, 0xfe534d42, 0x65735546, 0x01021997, 0x4d44, 0x2011bab0, 0x7366746e])
 /** Bounds the search for a file of another user. The databases come before the blocks, because they are less deep. */
 const MAX_SEARCHED = 20_000
 
@@ -28,6 +24,33 @@ const ownerOf = async (path: string): Promise<number | undefined> => (await stat
 
 const quoted = (word: string): string => (/^[\w./@:+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)
 
+interface Owned {
+  readonly path: string
+  readonly uid: number
+  /** The folder in which root would create files. */
+  readonly within: string
+}
+
+/** Returns whose data a store contains, or undefined if it is missing or empty. */
+async function dataIn(path: string): Promise<Owned | undefined> {
+  const found = await stat(path).catch(() => undefined)
+  if (found === undefined) return undefined
+  const owned = { path, uid: found.uid, within: found.isDirectory() ? path : dirname(path) }
+  const names = (await readdir(path).catch(() => undefined))?.filter((name) => name !== 'lost+found')
+  if (names?.length === 0) return undefined
+  if (names === undefined || found.uid === 0) return owned
+  // A mount point keeps its owner after root has filled it.
+  for (const name of names.slice(0, MAX_SEARCHED)) if (((await ownerOf(join(path, name))) ?? 0) !== 0) return owned
+  return { ...owned, uid: 0 }
+}
+
+/** Returns the owner of the identity, if the folder has the same owner. Otherwise the identity may just be mounted. */
+async function identityIn(folder: string): Promise<Owned[]> {
+  const path = folderLayout(folder).identity
+  const uid = await ownerOf(path)
+  return uid !== undefined && uid === (await ownerOf(folder)) ? [{ path, uid, within: folder }] : []
+}
+
 /**
  * Refuses to let root work in the folder of another user. Before the first start, the owner of the identity decides.
  *
@@ -35,10 +58,9 @@ const quoted = (word: string): string => (/^[\w./@:+-]+$/.test(word) ? word : `'
  */
 export async function refuseOthersFolder(folder: string): Promise<void> {
   if (process.geteuid?.() !== 0) return
-  const owned = (path: string) => ownerOf(path).then((uid) => (uid === undefined ? [] : [{ path, uid }]))
-  const stores = (await Promise.all(storesIn(folder).map(owned))).flat()
-  for (const { path, uid } of stores.length > 0 ? stores : await owned(folderLayout(folder).identity)) {
-    if (uid === 0 || (await givesFilesTo(stores.length > 0 ? path : folder, uid))) continue
+  const stores = (await Promise.all(storesIn(folder).map(dataIn))).filter((store) => store !== undefined)
+  for (const { path, uid, within } of stores.length > 0 ? stores : await identityIn(folder)) {
+    if (uid === 0 || (await givesFilesTo(within, uid))) continue
     throw new ConfigFolderError(
       'FOLDER_UNUSABLE',
       `cannot use ${folder} as root: ${path} belongs to the user with the ID ${uid}, who could not open the files that root writes. Nothing was changed. ` +
@@ -49,11 +71,15 @@ export async function refuseOthersFolder(folder: string): Promise<void> {
 
 /** Returns whether the files that this process creates in a folder get the owner `uid`, as with NFS's `root_squash`. */
 async function givesFilesTo(folder: string, uid: number): Promise<boolean> {
-  if (!MAPPING_TYPES.has((await statfs(folder)).type >>> 0)) return false
   const trial = join(folder, `${randomUUID()}.tmp`)
-  await using file = await open(trial, 'wx', 0o600).catch(() => undefined)
+  const file = await open(trial, 'wx', 0o600).catch(() => undefined)
   if (file === undefined) return false
-  return (await file.stat().finally(() => rm(trial))).uid === uid
+  try {
+    await using opened = file
+    return (await opened.stat()).uid === uid
+  } finally {
+    await rm(trial, { force: true })
+  }
 }
 
 /**

@@ -9,6 +9,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { main } from '../../../src/cli/main.ts'
 import { lockFolder } from '../../../src/node/data-folder/folder-lock.ts'
+import { refuseOthersFolder } from '../../../src/node/data-folder/ownership.ts'
 import { lockUnlessRunning } from '../../../src/node/terminal/command-config.ts'
 import type { CommandIo } from '../../../src/node/terminal/io.ts'
 import { temporaryFolder } from '../../state/fixtures.ts'
@@ -41,6 +42,7 @@ async function volume(context: TestContext): Promise<string> {
   assert.match(await service(folder, 'init'), /^0/)
   await writeFile(join(folder, 'identity.json'), 'damaged')
   await mkdir(join(folder, 'state'))
+  await writeFile(join(folder, 'state', 'LOG'), '')
   await run('chown', ['-R', `${NOBODY}`, folder])
   await chown(folder, 0, process.getgid!())
   await chmod(folder, 0o2775)
@@ -56,6 +58,20 @@ describe('the folder of another user', { skip: process.getuid?.() !== 0 && 'it n
     for (const words of ['init -f', 'init --new-identity -f', 'recover --dry-run', 'state cleanup -f', 'state export'])
       assert.match(await service(folder, ...words.split(' ')), refusal, words)
     assert.equal((await stat(folder)).mtimeMs, before.mtimeMs)
+    assert.deepEqual(await readdir(join(folder, 'state')), ['LOG'])
+  })
+
+  it("is not assumed because of an empty mount or a mounted identity in root's folder", async (context) => {
+    const folder = await temporaryFolder(context)
+    await mkdir(join(folder, 'ipfs', 'lost+found'), { recursive: true })
+    await writeFile(join(folder, 'identity.json'), '')
+    await run('chown', ['-R', `${NOBODY}`, join(folder, 'ipfs'), join(folder, 'identity.json')])
+    await refuseOthersFolder(folder)
+    await chown(folder, NOBODY, 0)
+    await assert.rejects(refuseOthersFolder(folder), /identity.json belongs to the user/)
+    await chown(folder, 0, 0)
+    await writeFile(join(folder, 'ipfs', 'written-by-root'), '')
+    await refuseOthersFolder(folder)
   })
 
   it('lets root change the configuration, and ask a running peer', async (context) => {
