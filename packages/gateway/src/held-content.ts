@@ -107,9 +107,20 @@ function fromMembers(
 ): Connector {
   const { connector } = parts
   let isRootPinned = isPinned
-  const whilePinned = givingUp(connector, signal, PIN_CHECK_MS, async () => {
+  const checkPin = async (): Promise<Error | undefined> => {
     await parts.pins.refresh('default', { signal })
     return (await pinOf(parts, root)) === undefined ? UNPINNED : undefined
+  }
+  // All waiting blocks of the download share one check, while it is pending and for most of an interval after it.
+  let check: Promise<Error | undefined> | undefined
+  let sharedUntilMs = 0
+  const whilePinned = givingUp(connector, signal, PIN_CHECK_MS, () => {
+    if (check !== undefined && performance.now() < sharedUntilMs) return check
+    sharedUntilMs = Number.POSITIVE_INFINITY
+    check = checkPin().finally(() => {
+      sharedUntilMs = performance.now() + 0.8 * PIN_CHECK_MS
+    })
+    return check
   })
   /**
    * Set once `locator` has supplied a block. Further blocks are then requested from `locator` first, which also finds

@@ -132,7 +132,8 @@ export function withoutFetching(
  * Returns a source of blocks that gives up a read which is hopeless. A read would otherwise wait for ever, in case some
  * node supplies the block later.
  *
- * @param whyHopeless - is called every `intervalMs` while a read waits, and returns the error with which it should end
+ * @param whyHopeless - is called every `intervalMs` while a read waits, unless its last call for that read is still
+ *   pending. It returns the error with which the read should end
  */
 export function givingUp(
   connector: ReadingConnector,
@@ -149,12 +150,17 @@ export function givingUp(
     signal.addEventListener('abort', onAbort)
     const waiting = { signal: ended.signal }
     let waitedMs = 0
+    let isAsking = false
     const timer = setInterval(() => {
       waitedMs += intervalMs
-      whyHopeless(cid, waitedMs, waiting).then(
-        (error) => error && ended.abort(error),
-        () => undefined
-      )
+      if (isAsking) return
+      isAsking = true
+      void whyHopeless(cid, waitedMs, waiting)
+        .catch(() => undefined)
+        .then((error) => {
+          isAsking = false
+          if (error !== undefined) ended.abort(error)
+        })
     }, intervalMs)
     try {
       return await connector.getBlock(cid, waiting)
