@@ -25,6 +25,8 @@ export interface RawCall {
   readonly allowance?: Allowance
   /** Refuses to read denied blocks. If it is omitted, nothing is denied. */
   readonly guard?: ReadGuard
+  /** The owner whose token the request has, if any. */
+  readonly owner?: string | undefined
 }
 
 /** The version of a tree that a command reads. */

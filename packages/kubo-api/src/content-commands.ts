@@ -95,7 +95,7 @@ export function contentCommands(parts: CommandParts): Commands {
       options: FILES_STAT_OPTIONS,
       async run(call) {
         const cid = await locate(parts, call, call.args[0]!, isContentPath)
-        if (call.readsTree && !isContentPath(call.args[0]!)) noteStated(cid, call.readsTree)
+        if (call.readsTree && !isContentPath(call.args[0]!)) noteStated(cid, call.owner, call.readsTree)
         const stat = new UnixFsBlock(cid, await blocksOf(connector, call).read(cid))
         const locality = { WithLocality: true, Local: true as true | undefined, SizeLocal: 0 }
         if (call.options['with-local'])

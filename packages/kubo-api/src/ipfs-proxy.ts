@@ -290,7 +290,7 @@ function register(
         allowance.root = request.url
         if (readBudget.isShort) await readBudget.enter(allowance, signal)
         const guard = new ReadGuard(parts.denyList)
-        const call = { ...found, request: request.raw, signal, allowance, guard }
+        const call = { ...found, request: request.raw, signal, allowance, guard, owner: senderOf(request.raw)?.owner }
         reply.headers(checkOptions(commandOf(request.raw), found.found, call))
         await run(found.found, call, reply, parts)
       } else if (forwarder !== undefined) {

@@ -109,7 +109,7 @@ export async function resolveWithRest(
   const { signal } = call
   const [, namespace, root, ...names] = ipfsPath(path).split('/')
   const start = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root!
-  if (isDownload) call.readsTree ??= statedTree(parseCid(start))
+  if (isDownload) call.readsTree ??= statedTree(parseCid(start), call.owner)
   const along = { namespace: 'ipfs', root: start, segments: names } as const
   const guard = call.guard?.along(along)
   const blocks =

@@ -13,11 +13,14 @@ const MAX_ENTRIES = 10_000
 
 const entries = new BoundedMap<string, { readonly tree: TreeRead; readonly untilMs: number }>(MAX_ENTRIES)
 
-export function noteStated(cid: CID, tree: TreeRead): void {
-  entries.set(cid.toV1().toString(), { tree, untilMs: performance.now() + REMEMBER_MS })
+/** Each owner has separate entries, so that no owner learns what is in the tree of somebody else. */
+const keyOf = (cid: CID, owner = ''): string => `${cid.toV1()}/${owner}`
+
+export function noteStated(cid: CID, owner: string | undefined, tree: TreeRead): void {
+  entries.set(keyOf(cid, owner), { tree, untilMs: performance.now() + REMEMBER_MS })
 }
 
-export function statedTree(cid: CID): TreeRead | undefined {
-  const entry = entries.size === 0 ? undefined : entries.get(cid.toV1().toString())
+export function statedTree(cid: CID, owner: string | undefined): TreeRead | undefined {
+  const entry = entries.size === 0 ? undefined : entries.get(keyOf(cid, owner))
   return entry !== undefined && performance.now() < entry.untilMs ? entry.tree : undefined
 }

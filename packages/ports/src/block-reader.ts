@@ -35,4 +35,6 @@ export interface BlockReader {
    *   has had no response for five seconds; `forbidden` if this peer is a storing member
    */
   read(purpose: ReadPurpose, cids: readonly CID[], signal: AbortSignal): AsyncIterable<BlockAnswer>
+  /** Whether a download skips a member because it is down. A block that is not found may then still exist. */
+  skipsMembers?(): boolean
 }

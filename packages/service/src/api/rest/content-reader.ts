@@ -36,6 +36,8 @@ import type { CID } from 'multiformats/cid'
 const CHECK_MS = 2500
 const MAX_TREE_ROOTS = 20_000
 
+const treeKey = (root: string, owner = ''): string => `${root}/${owner}`
+
 export interface ContentReaderComponents extends DeniedPathsComponents {
   readonly peer: Pick<ClusterPeer, 'blocks' | 'pins'>
   readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
@@ -49,7 +51,8 @@ export interface Admitted {
 
 export interface ReadRequest {
   readonly path: string
-  readonly isOwner: boolean
+  /** The owner for whom the request reads, or undefined for an operator. */
+  readonly owner: string | undefined
   /**
    * True if the cluster is known to store the content, as it does a tree. A block that no member sends then means that
    * the holders are down, which a caller must not mistake for a path that does not exist.
@@ -82,6 +85,7 @@ export class ContentReader {
   /**
    * The versions of trees whose `/ipfs/` paths this peer has given to callers. `cat`, `get` and the web page read
    * through such a path, and once the version has been replaced, the pinset cannot tell that only members ever had it.
+   * Each owner has separate entries, so that no owner learns what is in the tree of somebody else.
    */
   readonly #treeRoots = new BoundedMap<string, true>(MAX_TREE_ROOTS)
   /** Reads a block from the other members, without storing it. */
@@ -94,13 +98,13 @@ export class ContentReader {
   }
 
   /** Notes that the root of an `/ipfs/` path is a version of a tree, or of one of its folders. */
-  noteTree(path: string): void {
-    this.#treeRoots.set(parseContentPath(path).root, true)
+  noteTree(path: string, owner: string | undefined): void {
+    this.#treeRoots.set(treeKey(parseContentPath(path).root, owner), true)
   }
 
   /** Whether a path is known to lead into a version of a tree, which only `open` gives up when it is collected. */
-  isOfTree(path: string): boolean {
-    return this.#treeRoots.has(parseContentPath(path).root)
+  isOfTree(path: string, owner: string | undefined): boolean {
+    return this.#treeRoots.has(treeKey(parseContentPath(path).root, owner))
   }
 
   /** Opens the request's share of the read budget, and waits for its turn if the budget is short. */
@@ -123,10 +127,11 @@ export class ContentReader {
     // because a CAR file also contains the blocks that lead to the path.
     const guard = request.reads === 'car' ? plain : plain.along(path)
     const node = guard === plain ? connector : readingAlong(connector, path)
-    const { pins } = this.#parts.peer
+    const { pins, blocks: members } = this.#parts.peer
     const isByCid = request.isStored !== true
-    let isOfTree = !isByCid || this.#treeRoots.has(path.root)
-    if (isOfTree) this.#treeRoots.set(path.root, true)
+    const key = treeKey(path.root, request.owner)
+    let isOfTree = !isByCid || this.#treeRoots.has(key)
+    if (isOfTree) this.#treeRoots.set(key, true)
     // Without a server, a client cannot read the pinset, and the holders are probably down too.
     const isUnpinned = (): Promise<boolean> =>
       pins.claims(path.root, { signal }).then(
@@ -138,24 +143,39 @@ export class ContentReader {
         throw isByCid || codeOf(error) !== 'ipfs-timeout' ? error : lostBlockError(cid)
       })
       if (bytes !== undefined || !isOfTree) return bytes
-      if (await isUnpinned()) throw replacedBlockError(cid, isByCid)
+      if (await isUnpinned()) throw members.skipsMembers?.() ? lostBlockError(cid) : replacedBlockError(cid, isByCid)
       if (isByCid) return undefined
       throw lostBlockError(cid)
     }
     const whyHopeless: Parameters<typeof givingUp>[3] = async (cid, waitedMs, call) => {
       const isGone = await isUnpinned()
-      if (!isGone) isOfTree ||= (await pins.claims(path.root, call)).claims.some(({ holder }) => holder === 'tree')
+      if (!isGone && isByCid) {
+        // A former root of a tree may have been pinned since, with a provider outside the cluster.
+        const claims = await pins.claims(path.root, call).then(
+          (found) => found.claims.filter(({ holder }) => holder !== 'trash' && holder !== 'owner-trash'),
+          () => []
+        )
+        if (claims.length > 0) isOfTree = claims.some(({ holder }) => holder === 'tree')
+      }
       if (isOfTree && !(await isLostBlock(node, cid, waitedMs, call))) return undefined
-      if (isOfTree) return isGone ? replacedBlockError(cid, isByCid) : lostBlockError(cid)
+      if (isOfTree) {
+        if (!isGone || members.skipsMembers?.()) return lostBlockError(cid)
+        // A member that has just gone down still counts as alive, so only an answer from all members is proof.
+        return await this.elsewhere(cid, call.signal).then(
+          (bytes) => (bytes === undefined ? replacedBlockError(cid, isByCid) : lostBlockError(cid)),
+          () => lostBlockError(cid)
+        )
+      }
       // The path may come from another peer, or name any other content that has been collected.
       const isOutOfReach = isGone && waitedMs >= ASK_AFTER_MS && (await node.embedded?.isOutOfReach?.(cid, call))
       const message = `no peer has the block ${cid}, and ${path.root} is not pinned. If it was a folder of a tree, the folder has changed. Download it again`
       return isOutOfReach ? new ApiError('content-not-found', message) : undefined
     }
     const blocksUntil = (until: AbortSignal): BlockSource => {
-      const source = request.isOwner
-        ? withoutFetching(node, elsewhere, until)
-        : givingUp(node, until, CHECK_MS, whyHopeless)
+      const source =
+        request.owner !== undefined
+          ? withoutFetching(node, elsewhere, until)
+          : givingUp(node, until, CHECK_MS, whyHopeless)
       return readableBlocks(source, until, undefined, allowance, guard)
     }
     const blocks = blocksUntil(signal)

@@ -152,6 +152,10 @@ export class ClusterBlocks implements BlockReader {
     }
   }
 
+  skipsMembers(): boolean {
+    return this.#parts.members.list().some(({ id, status }) => id !== this.#self && status !== 'alive')
+  }
+
   /** Reads one page of CIDs, which is small enough for a single request to a member. */
   async *#readPage(cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     const asked: Wanted[] = []

@@ -72,7 +72,7 @@ export function fileRoutes(
     const { query, sender, signal } = call
     const path = await filesOf(call).resolve(query.path, { signal })
     try {
-      return await reader.open({ path, isOwner: sender?.owner !== undefined, isStored: true, reads, response, signal })
+      return await reader.open({ path, owner: sender?.owner, isStored: true, reads, response, signal })
     } catch (cause) {
       if (codeOf(cause) !== 'content-not-found') throw cause
       throw new ApiError('content-not-found', `${query.path} does not exist in the tree`, { cause })
@@ -195,7 +195,7 @@ export function fileRoutes(
   server.object(routes.filesPublished, ({ signal }) => parts.peer.trees.published({ signal }))
   server.object(routes.filesSynced, async (call) => {
     const synced = await filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
-    reader.noteTree(synced.path)
+    reader.noteTree(synced.path, call.sender?.owner)
     return synced
   })
   server.stream(routes.filesRemoved, async function* (call) {

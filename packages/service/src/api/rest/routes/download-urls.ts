@@ -59,7 +59,7 @@ export function downloadUrlRoutes(
     const { tokenId: token, user, owner, datacenter } = sender!
     // This cluster would not learn when a token of another datacenter is revoked.
     if (datacenter !== undefined) throw new ApiError('forbidden', 'another datacenter cannot create a download URL')
-    const asked = { path: checkedPath(body.path), isOwner: owner !== undefined, reads: readsOf(body.format) }
+    const asked = { path: checkedPath(body.path), owner, reads: readsOf(body.format) }
     const content = await reader.open({ ...asked, response: reply.raw, signal })
     const format = body.format ?? (await usualFormat(content))
     const { entries } = body
@@ -90,8 +90,7 @@ export function downloadUrlRoutes(
     try {
       if (owner !== undefined) requestBudget.begin(`the owner ${owner}`, response)
       const signal = AbortSignal.any([gone, revoked.signal])
-      const isOwner = owner !== undefined
-      await sendContent(reply, await reader.open({ path, isOwner, reads: readsOf(format), response, signal }), {
+      await sendContent(reply, await reader.open({ path, owner, reads: readsOf(format), response, signal }), {
         format,
         entries,
         isAlone: true,

@@ -40,7 +40,7 @@ export function ipfsRoutes(
     server.raw(route, async ({ params: { path }, query, sender, signal }, request, reply) => {
       const { format = 'file' } = query
       const response = reply.raw
-      const isOwner = sender?.owner !== undefined
+      const owner = sender?.owner
       if (format !== 'car' && (query.dagScope ?? query.entityBytes ?? query.dups) !== undefined)
         throw new BadRequestError(`dag-scope, entity-bytes and dups need format=car, not format=${format}`)
       const isWholeDag = (query.dagScope ?? 'all') === 'all' && query.entityBytes === undefined
@@ -50,14 +50,17 @@ export function ipfsRoutes(
         route === routes.contentIpns ||
         format !== 'file' ||
         request.headers.range !== undefined ||
-        reader.isOfTree(path)
+        reader.isOfTree(path, owner)
       ) {
-        const content = await reader.open({ path, isOwner, reads: readsOf(format), response, signal })
+        const content = await reader.open({ path, owner, reads: readsOf(format), response, signal })
         return await sendContent(reply, content, query)
       }
       // A whole file is left to `cat`, which lets Kubo send it in one response instead of block by block.
       await refuseWithTargets(rules, path, { signal })
-      const call = { ...(await reader.admit(path, response, signal)), ...(isOwner && { elsewhere: reader.elsewhere }) }
+      const call = {
+        ...(await reader.admit(path, response, signal)),
+        ...(owner !== undefined && { elsewhere: reader.elsewhere })
+      }
       const headers = { 'Content-Type': BINARY, 'Accept-Ranges': 'bytes', ...contentHeaders(path) }
       const start = (): void => void response.writeHead(200, { ...headersOf(reply), ...headers })
       await answerBytes(response, start, peerFor(peer, sender).content.cat(path, call), call.signal)
@@ -65,8 +68,8 @@ export function ipfsRoutes(
 
   server.object(routes.listing, async ({ query, sender, signal }, _request, reply) => {
     const response = reply.raw
-    const isOwner = sender?.owner !== undefined
-    const content = await reader.open({ path: query.path, isOwner, reads: 'entry', response, signal })
+    const owner = sender?.owner
+    const content = await reader.open({ path: query.path, owner, reads: 'entry', response, signal })
     const listing = await listingOf(content, query)
     if (query.withPrivacy !== true) return listing
     const isPublic = await rules.pins?.mayReveal(listing.entry.cid, { signal }).catch((error: unknown) => {

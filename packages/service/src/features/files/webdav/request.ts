@@ -111,7 +111,7 @@ export class DavRequest {
     const { signal } = this
     this.#version ??= this.files.resolve('/', { signal })
     const root = version ? `/ipfs/${version.root}` : await this.#version
-    const asked = { path: path === '/' ? root : root + path, isOwner: this.sender?.owner !== undefined }
+    const asked = { path: path === '/' ? root : root + path, owner: this.sender?.owner }
     try {
       const content = await reader.open({ ...asked, isStored: true, reads: 'entry', response: reply.raw, signal })
       return { ...(await fileStatOf(content)), content }
