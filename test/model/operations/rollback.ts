@@ -1,7 +1,7 @@
 /** A holder misses a change of a tree, and the new version is lost. The tree must go back to what that holder has. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { harm } from '../copies.ts'
+import { harm, readCopies } from '../copies.ts'
 import { checkLastVersions } from '../last-versions.ts'
 import { clientFor, followTree, isOwed, minimumOf } from '../trees.ts'
 import { demand, demandNow } from '../world.ts'
@@ -59,6 +59,11 @@ export const rollbackOperations: Operations = {
             const { status } = (await daemon.client.status(item.cid)).peerMap[daemon.id]!
             demand(/^(?:pinned|remote)$/.test(status), 'stuck', `${daemon.name} shows ${item.name} as ${status}`)
           }
+      })
+      // A leader that is no holder may have the block only in memory so far, where it cannot be damaged.
+      await world.eventually(async () => {
+        for (const peer of running.length === 0 ? [] : (await readCopies(world, lost))(lost[0]!))
+          demand((await peer.placesOf(lost[0]!)).length > 0, 'stuck', `${peer.daemon.name} has not written a block`)
       })
       for (const peer of running) {
         if (peer !== cluster.storing) await harm(world, peer, lost)

@@ -41,6 +41,7 @@ import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import { digestOf } from '../../state/trees/last-syncs.ts'
 import { rootsOf, type TreeRoots } from '../../state/trees/stored-tree.ts'
+import type { TreeRecord } from './calls.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
 import { Folders } from './folders.ts'
@@ -74,6 +75,7 @@ const FRESH_MS = 20
 const LAST_KNOWN_MS = 3000
 /** How long the holders get to unpin a version whose history was dropped, before a refused write is tried again. */
 const UNPIN_MS = 2000
+const REPLACED_POLL_MS = 250
 /** A request keeps the list of a folder's versions in memory, so each owner gets only a few at a time. */
 const histories = new FairSlots(Number.POSITIVE_INFINITY, 4)
 /** A purge compares folders for as long as it runs, so only a few owners purge at a time. */
@@ -383,7 +385,7 @@ export class TreeFiles implements FilesApi {
     refuseIfReadOnly()
     const first = await link.read(this.#tree, true, call)
     if (first.revision === 0) return []
-    const { causes, lost } = await this.#check({ root: first.root, outer: first.outerRoot }, signalOf(call))
+    const { causes, lost } = await this.#checkWhileCurrent(first, signalOf(call))
     if (lost.length > 0) {
       // The rest of a folder that has lost one shard can still be read, so only the user may remove it.
       if (!removeLost || lost.some(({ isPartial, isRemoved }) => isPartial && !isRemoved)) return lost.map(describeLoss)
@@ -398,6 +400,19 @@ export class TreeFiles implements FilesApi {
     using upload = await this.#upload(undefined, call)
     await using claim = await upload.claim([outerRoot ?? root], 0)
     return (await this.#check({ root: claim.list }, signalOf(call))).causes
+  }
+
+  /** Like `#check`, but finds nothing if the version is replaced meanwhile. The holders may never pin it then. */
+  async #checkWhileCurrent({ root, outerRoot, revision }: TreeRecord, outer: AbortSignal) {
+    const ended = new AbortController()
+    const signal = AbortSignal.any([outer, ended.signal])
+    const whenReplaced = async () => {
+      do await pauseOrThrow(REPLACED_POLL_MS, signal)
+      while ((await this.#parts.link.read(this.#tree, false, { signal })).revision <= revision)
+      return { causes: [], lost: [] }
+    }
+    const checking = this.#check({ root, outer: outerRoot }, signal)
+    return await Promise.race([checking, whenReplaced().catch(() => checking)]).finally(() => ended.abort())
   }
 
   /** Makes the holders check and repair their copies of a version, and finds the files that none of them can supply. */
