@@ -5,7 +5,7 @@
 
 import { bestSuccessor, betterLeader, noteHandOver, notePeerHealth } from './fitness.ts'
 import { reachMinLevel, settleLevel } from './levels.ts'
-import { fellSilentAtEntries, keepsLosingEntries, noteNoProgress, stayBack } from './lost-entries.ts'
+import { keepsLosingEntries, noteLostQuorum, noteNoProgress, stayBack } from './lost-entries.ts'
 import { forgetRemovedPeers, leaveIfRemoved, settleMembership, trackPeers } from './membership.ts'
 import type { AppendEntriesResponse } from './messages.ts'
 import { noteLeader, silenceMs, timeoutMs } from './pace.ts'
@@ -194,7 +194,7 @@ export function tickLeader(s: CoreState, leading: Leading, stalledMs: number): v
     return
   }
   if (!hearsQuorum(s, leading)) {
-    if (fellSilentAtEntries(s, leading)) stayBack(s)
+    noteLostQuorum(s, leading)
     becomeFollower(s, s.term, undefined)
     return
   }

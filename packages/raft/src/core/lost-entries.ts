@@ -45,6 +45,8 @@ function isBlockedBy(s: CoreState, leading: Leading, hasLost: (peer: Progress) =
   return quorumReached(log.config.config, isOpen) === 0
 }
 
+const mayOthersWin = (s: CoreState): boolean => quorumReached(s.log.config.config, (id) => Number(id !== s.id)) === 1
+
 /** Whether this leader must step down although a quorum answers. */
 export function keepsLosingEntries(s: CoreState, leading: Leading): boolean {
   return isBlockedBy(
@@ -54,9 +56,31 @@ export function keepsLosingEntries(s: CoreState, leading: Leading): boolean {
   )
 }
 
-/** For a leader that has lost its quorum: whether the peers answered until it sent them the entries that they lacked. */
-export function fellSilentAtEntries(s: CoreState, leading: Leading): boolean {
-  return isBlockedBy(s, leading, (peer) => peer.losses > 0 || peer.hasJustRefused)
+/** For a leader that has lost its quorum. It stays back if the peers answered until it sent them the entries that they lacked. */
+export function noteLostQuorum(s: CoreState, leading: Leading): void {
+  if (isBlockedBy(s, leading, (peer) => peer.losses > 0 || peer.hasJustRefused)) stayBack(s)
+  else noteDeposed(s, leading)
+}
+
+/**
+ * For a leader whose term ends against its will. If its connections stall at the first large entry, the others replace it before it can count a
+ * loss, and that looks like a partition. So from the second term that ends with entries that no majority has, it declines hand-overs for a pause.
+ */
+export function noteDeposed(s: CoreState, leading: Leading): void {
+  if (s.transfer !== undefined || !mayOthersWin(s) || !isBlockedBy(s, leading, () => true)) return
+  if (s.nowMs - s.setback.deposedAtMs < FORGET_MS) beginPause(s)
+  s.setback.deposedAtMs = s.nowMs
+}
+
+/** @returns the length of the pause */
+function beginPause(s: CoreState): number {
+  const { setback, nowMs } = s
+  if (nowMs - setback.untilMs > FORGET_MS) setback.count = 0
+  // The others need one silence to miss the leader, and then time for an election.
+  const pauseMs = Math.min((2 * silenceMs(s) + 3 * timeoutMs(s)) * 2 ** setback.count, LONGEST_PAUSE_MS)
+  if (pauseMs < LONGEST_PAUSE_MS) setback.count++
+  setback.untilMs = nowMs + pauseMs
+  return pauseMs
 }
 
 /**
@@ -66,13 +90,8 @@ export function fellSilentAtEntries(s: CoreState, leading: Leading): boolean {
  */
 export function stayBack(s: CoreState): void {
   const { setback, nowMs } = s
-  if (nowMs - setback.untilMs > FORGET_MS) setback.count = 0
-  // The others need one silence to miss the leader, and then time for an election.
-  const pauseMs = Math.min((2 * silenceMs(s) + 3 * timeoutMs(s)) * 2 ** setback.count, LONGEST_PAUSE_MS)
-  if (pauseMs < LONGEST_PAUSE_MS) setback.count++
-  setback.untilMs = nowMs + pauseMs
-  const mayOthersWin = quorumReached(s.log.config.config, (id) => Number(id !== s.id)) === 1
-  if (mayOthersWin) setback.noCampaignUntilMs = nowMs + Math.min(pauseMs, s.options.longestTimeoutMs ?? 0)
+  const pauseMs = beginPause(s)
+  if (mayOthersWin(s)) setback.noCampaignUntilMs = nowMs + Math.min(pauseMs, s.options.longestTimeoutMs ?? 0)
   s.alarm(
     'entries-lost',
     `the other voters answer, but the entries of this leader do not reach them, as on a link that loses large packets; this node steps down, and stays back for ${Math.ceil(pauseMs / 1000)} s`

@@ -44,6 +44,7 @@ import { invariant } from './invariants.ts'
 import { finishLeading, onAppendEntriesResponse, propose, tickLeader } from './leading.ts'
 import { peerLeft, peerSaysLevel } from './levels.ts'
 import { Log } from './log.ts'
+import { noteDeposed } from './lost-entries.ts'
 import { configFault, EMPTY_CONFIG, sameConfig } from './members.ts'
 import { changeMembers } from './membership.ts'
 import type { Message } from './messages.ts'
@@ -355,6 +356,7 @@ function receive(s: CoreState, from: NodeId, message: Message): void {
   if (!wishedTerm && message.term > s.term) {
     if (message.type === 'vote-request' && !message.transfer && isSticky(s, from)) return
     const fromLeader = message.type === 'append-entries-request' || message.type === 'install-snapshot-request'
+    if (s.leading !== undefined) noteDeposed(s, s.leading)
     becomeFollower(s, message.term, fromLeader ? from : undefined)
   }
   if (!wishedTerm && message.term < s.term) {

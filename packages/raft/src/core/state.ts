@@ -160,7 +160,12 @@ export class CoreState {
   /** Since when `health` has its value. Milliseconds. */
   healthSinceMs = Number.NEGATIVE_INFINITY
   /** The pause of a leader whose entries reached no majority, and the number of such pauses lately (`lost-entries.ts`). */
-  readonly setback = { count: 0, untilMs: Number.NEGATIVE_INFINITY, noCampaignUntilMs: Number.NEGATIVE_INFINITY }
+  readonly setback = {
+    count: 0,
+    untilMs: Number.NEGATIVE_INFINITY,
+    noCampaignUntilMs: Number.NEGATIVE_INFINITY,
+    deposedAtMs: Number.NEGATIVE_INFINITY
+  }
   /** The highest feature level that this version knows. */
   readonly supportedLevel: number
   /** The feature level that every member knows, connected or not. `minLevel <= supportedLevel`. */
