@@ -71,14 +71,14 @@ export async function* watchDrain(
       fewestAtMs = performance.now()
     }
     const stopped = performance.now() - fewestAtMs >= STUCK_AFTER_MS
-    let needed: Needed = { copying: 0, failed: 0, moved: new Set() }
+    let needed: Needed = { copying: 0, failed: 0, moved: new Set(), askedMs: 0 }
     // Pins that are allocated to all peers are never moved, but the other peers may still be copying them from the
     // drained peer.
     if (stopped || (left === 0 && everywhere > 0))
       needed = await countNeeded(statuses(options), peer, successorsOf(peer, members), kept > 0, trees, options)
-    const { copying, failed, moved } = needed
+    const { copying, failed, moved, askedMs } = needed
     const ended = copying === 0 && (stopped || left + failed === 0)
-    const countedMs = performance.now() - beganMs
+    const countedMs = performance.now() - beganMs - askedMs
     const last = { allocated, kept: Math.max(kept, copying + failed), stuck: ended ? failed : 0 }
     if (ended && handOver !== undefined)
       return yield* finish(
@@ -189,6 +189,8 @@ interface Needed {
    * verified. A tree of files is given by its lineage.
    */
   readonly moved: ReadonlySet<CidString>
+  /** How long the count has waited for answers about trees. That is no work, so it does not lengthen the pause. */
+  readonly askedMs: number
 }
 
 /**
@@ -208,6 +210,13 @@ async function countNeeded(
   const moved = new Set<CidString>()
   let copying = 0
   let failed = 0
+  let askedMs = 0
+  async function timed<T>(asking: Promise<T> | undefined): Promise<T | undefined> {
+    const sinceMs = performance.now()
+    const answer = await asking
+    askedMs += performance.now() - sinceMs
+    return answer
+  }
   for await (const page of pages) {
     for (const { cid, allocations: listed, metadata, peerMap } of page) {
       const [lineage, status] = [lineageOf({ metadata }), peerMap[peer]?.status]
@@ -215,7 +224,7 @@ async function countNeeded(
       const isAway = status === 'remote' || status === 'unpinned' || status === undefined
       const own = lineage !== undefined && keepsCopies && isAway ? 'unpin_queued' : status
       // An older version of a tree may name former holders, and the present holders may never have had it.
-      const latest = lineage === undefined ? undefined : await trees?.latestRoot({ cid, metadata }, options)
+      const latest = lineage === undefined ? undefined : await timed(trees?.latestRoot({ cid, metadata }, options))
       const allocations = latest?.allocations ?? listed
       // A private pin for every peer is `remote` on the members that may not have it.
       const all = () => [...others].filter((id) => peerMap[id]?.status !== 'remote')
@@ -225,7 +234,7 @@ async function countNeeded(
       const statuses = holders.map((id) => peerMap[id]?.status)
       for (const [at, id] of latest === undefined ? [] : holders.entries())
         if (latest!.cid !== cid || (statuses[at] !== 'pinned' && !FAILED.has(statuses[at])))
-          statuses[at] = await trees!.statusOfTree(id, lineage!, latest!, options)
+          statuses[at] = await timed(trees!.statusOfTree(id, lineage!, latest!, options))
       // A holder with no status for the pin has not applied the change yet, so it is treated as still copying.
       const isCopying = statuses.some((status) => status !== 'pinned' && !FAILED.has(status))
       const isMoved = own !== 'pinned'
@@ -235,5 +244,5 @@ async function countNeeded(
       else failed++
     }
   }
-  return { copying, failed, moved }
+  return { copying, failed, moved, askedMs }
 }
