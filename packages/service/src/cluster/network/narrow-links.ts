@@ -6,7 +6,7 @@
  * The test sends a small and then a large ping over a connection of its own, so that it stalls no other traffic. The
  * link is narrow if only the small ping is echoed, on two connections in a row. A slow link or a busy peer delays both.
  *
- * libp2p opens new streams on the newest connection, so other streams of both peers may use that of a test.
+ * libp2p opens new streams on the newest connection, so other streams of both peers may use a test connection.
  */
 
 import type { Connection, PeerId, Stream } from '@libp2p/interface'

@@ -43,7 +43,7 @@ import { webdavRoutes } from './webdav/routes.ts'
 const withGivesWay = <T extends { readonly untilMs?: number | undefined }>(row: T): T =>
   isSoft(row.untilMs ?? 0) ? { ...row, givesWay: true } : row
 
-/** Nobody has asked for the default history, so a user may believe that its files are gone. */
+/** The default history exists without any setting, so a user may believe that the removed files are gone. */
 async function refuseToPublishHistory(files: FilesApi, owner: string, signal: AbortSignal): Promise<void> {
   if ((await files.state({ signal })).isPublic) return
   for await (const { path, untilMs } of files.removed('/', { signal }))

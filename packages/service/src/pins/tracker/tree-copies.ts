@@ -44,7 +44,7 @@ export class TreeCopies {
   /** Whether this peer has pinned one of the versions of the tree whose current root is `latest`. */
   async hasOneOf({ lineage, fromMs }: TreeVersions, latest: Pin, call: AbortOptions): Promise<boolean> {
     const own = this.#parts.versions.of(recordedAs(lineage, latest))
-    // A time after that of the current version is from before the clocks were set back, and proves nothing.
+    // A record that is newer than the current version was made before the clocks were set back. It proves nothing.
     if (own === undefined || own.timestampMs < fromMs || own.timestampMs >= latest.timestampMs + PIN_TIME_MS)
       return false
     return await this.#isPinned(own.cid, call)
